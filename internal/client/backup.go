@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -163,6 +164,8 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 	backup.ID = data.LastRequest.BackupID
 	if c := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil {
 		o.Warn(printable.Line(c.Message))
+	} else if backup.Inconsistent {
+		o.Warn("the backup is inconsistent, because files changed while it was taken and data.maxPauseSeconds is 0")
 	}
 	return &backup, nil
 }
@@ -211,7 +214,7 @@ func (c *Client) SkipFinalBackups(ctx context.Context, d *Deployment, contracts 
 			continue
 		}
 		cc, err := c.ComputeContract(ctx, r.ComputeContract)
-		if err == nil && cc.UID == r.UID && cc.Spec.Data != nil && cc.Annotations[v1alpha1.AnnotationSkipFinalBackup] == "" {
+		if err == nil && cc.UID == r.UID && cc.Spec.Data != nil && !annotation.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup]) {
 			marked = append(marked, cc)
 			err = o.instruct(ctx, cc, v1alpha1.AnnotationSkipFinalBackup, "true")
 		}
@@ -243,7 +246,7 @@ func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) (obsta
 				return true, nil
 			case compute.Data(cc).Finished || cc.Status.Phase.Finished():
 				return true, nil
-			case c != nil && cc.Annotations[v1alpha1.AnnotationSkipFinalBackup] == "":
+			case c != nil && !annotation.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup]):
 				obstacle = fmt.Sprintf("%s waits for its final backup, and reports %s; to give up the changes since the last backup, "+
 					"repeat the command with --skip-backup", g, printable.Line(c.Reason+": "+c.Message))
 				if warned != c.Reason {

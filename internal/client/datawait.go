@@ -153,6 +153,8 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 		return transfer, nil
 	case lacksData && failure != nil:
 		return blocked(failure.Message), nil
+	case lacksData && cc.Spec.Prepare != "" && !compute.Data(cc).Prepared:
+		return Progress{Step: "Running data.prepare"}, nil
 	case lacksData:
 		return Progress{Step: "Preparing the data"}, nil
 	case cc.Status.Phase != v1alpha1.ComputeHeld, configured != nil && configured.Status == metav1.ConditionUnknown:
@@ -192,7 +194,7 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 	case p.next != nil:
 		return handoverOf(p)
 	case p.running() && wanted(p.current):
-		return Progress{ready: true}, nil
+		return p.progressOfSuccessor()
 	case p.current != nil && !p.current.Spec.Release && (p.current.Status.HeldAt == nil || p.current.Spec.Data != nil && !compute.Claimed(p.current)):
 		return startOf(p.current) // The contract has no old guest.
 	case d.EndedError(p.Contract) != nil:
@@ -212,6 +214,18 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return Progress{Step: "Waiting for an earlier guest to end"}, nil
 	}
 	return Progress{Step: "Requesting the new guest"}, nil
+}
+
+// progressOfSuccessor describes a new guest that has taken over. It may not work yet if the old guest has ended first.
+func (p *guestPair) progressOfSuccessor() (Progress, error) {
+	if p.remembered().Previous == nil {
+		return Progress{ready: true}, nil
+	}
+	start, err := startOf(p.current)
+	if start.ready {
+		start = Progress{Step: "Switching to the new guest"}
+	}
+	return start, err
 }
 
 // moveProblem returns the reason why the contract's move requires the user's attention, or an empty
@@ -238,21 +252,34 @@ func handoverOf(p *guestPair) (Progress, error) {
 	if p.next.Spec.DataRole != v1alpha1.DataStandby || !p.running() {
 		return start, nil
 	}
+	return p.progressOfOldGuest(start), nil
+}
+
+// progressOfOldGuest describes the backups of a move. It returns its argument if there is nothing to report.
+func (p *guestPair) progressOfOldGuest(otherwise Progress) Progress {
 	if transfer, ok := transferOf(p.current); ok {
-		return transfer, nil
-	}
-	if err := p.unavailable(p.current); err != nil {
-		return blocked(err.Error()), nil
+		return transfer
 	}
 	old := compute.Data(p.current)
-	pending := old.FinalBackup == "" && (p.current.Spec.DataRole == v1alpha1.DataFenced || old.ObservedRequest != string(p.next.UID))
-	// A rollback does not require a backup of a guest that has lost a declared directory.
-	if c := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && pending && c.Reason != v1alpha1.ReasonOverdue &&
-		(c.Reason != v1alpha1.ReasonPathMissing || old.PendingFrom == "") {
-		return blocked("the old guest cannot be backed up: " + c.Message), nil
+	switch err := p.unavailable(p.current); {
+	case old.FinalBackupFailed && !compute.Silent(p.current):
+		return Progress{Obstacle: "the old guest may still serve until its host has stopped it; --force continues without that"}
+	case old.FinalBackupFailed:
+		return Progress{Obstacle: "the final backup of the old guest has failed, and the restore continues without it"}
+	case old.PendingFrom != "": // A rollback does not depend on the old guest.
+		return otherwise
+	case err != nil:
+		return blocked(err.Error())
 	}
-	return start, nil
+	pending := old.FinalBackup == "" && (p.current.Spec.DataRole == v1alpha1.DataFenced || old.ObservedRequest != string(p.next.UID))
+	if c := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && pending && !slices.Contains(passableReasons, c.Reason) {
+		return blocked("the old guest cannot be backed up: " + c.Message)
+	}
+	return otherwise
 }
+
+// passableReasons are the failures of BackedUp that do not keep the backup of a move from succeeding.
+var passableReasons = []string{v1alpha1.ReasonOverdue, v1alpha1.ReasonLinkOutsidePaths}
 
 // AwaitData waits until a new guest has received its data. It returns the restored backup's ID, or
 // an empty string if the guest starts empty. It warns if the restore reports a possible loss of data.

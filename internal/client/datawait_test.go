@@ -127,19 +127,3 @@ func manifestOf(d *Deployment) any {
 	obj.GetObjectKind().SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(d.Kind.Name))
 	return obj
 }
-
-// A contract without a guest has no list of applied values. Two restores of one backup must still
-// use different values.
-func TestRestoreWithoutAGuestVariesTheValue(t *testing.T) {
-	p := movingPair()
-	p.current, p.next = nil, nil
-	r := &BackupRef{BackupSource: v1alpha1.BackupSource{ID: "01234567"}, Backup: v1alpha1.Backup{ID: "0123456789abcdef"}}
-	var values []string
-	for range 2 {
-		p.Deployment.Meta.Generation++
-		value, err := p.unusedValue(r)
-		require.NoError(t, err)
-		p.spec.Data.From, values = value, append(values, value)
-	}
-	assert.Equal(t, []string{"012345678", "0123456789"}, values)
-}

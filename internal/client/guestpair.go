@@ -102,6 +102,11 @@ type DataOptions struct {
 	// Warn receives warnings, and Report receives the progress. None of the functions may be nil.
 	Warn   func(message string)
 	Report func(Progress)
+	// StopFirst lets a move end the old guest before the new one works. Force lets a rollback or an abort
+	// continue although the other guest may still serve, or has writes that nothing keeps.
+	StopFirst, Force bool
+	// Ask offers a step that the user has not requested. It is nil if nobody can answer.
+	Ask func(consequences string) bool
 }
 
 func (o *DataOptions) isDryRun() bool { return o.DryRun == "client" || o.DryRun == "server" }

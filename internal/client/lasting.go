@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"path"
@@ -34,6 +35,8 @@ type LastingOptions struct {
 	TTL time.Duration
 	// DataPaths lists the directories to back up. It requires a TTL of zero.
 	DataPaths []string
+	// Prepare is the script of data.prepare. It is optional.
+	Prepare string
 	// From is the backup that the guest starts with. It is optional.
 	From *BackupRef
 }
@@ -70,15 +73,20 @@ func LastingDeployment(o *LastingOptions) (*Deployment, error) {
 // addData sets up backups for the only contract of a spec. A clone uses the storage of its source,
 // and by default also the source's paths.
 func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
-	c, binding, data := &spec.Contracts[0], v1alpha1.ContractBackup{Contract: GuestContract}, &v1alpha1.ContractData{}
+	c, binding, data := &spec.Contracts[0], v1alpha1.ContractBackup{Contract: GuestContract}, &v1alpha1.ContractData{Prepare: o.Prepare}
 	for _, dir := range o.DataPaths {
 		if dir != "" {
 			dir = path.Clean(dir) // A shell completes a directory with a trailing slash.
 		}
 		data.Paths = append(data.Paths, dir)
 	}
+	// Debian's PostgreSQL does not start without its configuration.
+	const postgresData, postgresConfig = "/var/lib/postgresql", "/etc/postgresql"
+	if data.Covers(postgresData) && v1alpha1.CheckDataPath(postgresConfig, data.Paths...) == nil {
+		data.Paths = append(data.Paths, postgresConfig)
+	}
 	if o.From != nil {
-		data.From = o.From.Value()
+		data.From, data.RestoreToken = o.From.Value(), rand.Text()
 		if d, name := o.From.Source.Deployment, o.From.Source.Contract; d != nil && d.HasData(name) && d.Spec.BackupOf(name) != nil {
 			binding.SecretRef = d.Spec.BackupOf(name).SecretRef
 			if len(data.Paths) == 0 {
@@ -89,6 +97,8 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 	switch {
 	case len(data.Paths) == 0 && o.From != nil:
 		return errors.New("--from requires --data, because the paths of the backup are not known")
+	case len(data.Paths) == 0 && o.Prepare != "":
+		return errors.New("--prepare requires --data: to run a script in a guest without data, use --user-data")
 	case len(data.Paths) == 0:
 		return nil
 	}

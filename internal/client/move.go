@@ -54,6 +54,9 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 	case there && (len(p.spec.BidderDIDs) == 0 || slices.Contains(p.spec.BidderDIDs, host)):
 		return &DataResult{Deployment: g.Deployment, Completed: true}, nil
 	}
+	if err := p.checkStopFirst(o); err != nil {
+		return nil, err
+	}
 	edited := p.spec.DeepCopy()
 	edited.BidderDIDs = []string{host}
 	if !there && !slices.Equal(p.spec.BidderDIDs, edited.BidderDIDs) {
@@ -108,7 +111,20 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 			return err
 		}
 	}
-	err := c.awaitResult(ctx, p.Contract, result, o, check)
+	// The instructions require a replacement, so the command waits for one in any case.
+	s, following := &steering{DataOptions: o}, *o
+	if p.running() {
+		following.Wait = o.Wait || o.StopFirst || o.Force
+	}
+	err := c.awaitResult(ctx, p.Contract, result, &following, func(p *guestPair) (Progress, error) {
+		progress, err := check(p)
+		if err == nil {
+			progress, err = s.steer(ctx, p, progress)
+		}
+		progress.ready = progress.ready || !o.Wait && s.instructed != ""
+		return progress, err
+	})
+	result.Completed = result.Completed && o.Wait
 	if err == nil || errors.Is(err, errReverted) || errors.Is(err, errNoSuchBackup) || IsAbsent(err) {
 		return err
 	}
@@ -136,11 +152,16 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	if err != nil {
 		return nil, err
 	}
+	if p.remembered().Previous != nil && p.spec.Data != nil {
+		return c.returnToPrevious(ctx, p, o)
+	}
 	if !p.running() {
 		return nil, fmt.Errorf("%s has no old guest that could continue, so nothing was changed: see kubectl infra tree %s", g, g.Deployment.Arg())
 	}
 	edited, fields := p.reverted()
-	if p.next == nil && len(fields) == 0 {
+	// The entry outlives a ComputeContract that was deleted by hand.
+	next := first(g.Deployment.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == g.Contract && !r.Superseded })
+	if next.UID == "" && len(fields) == 0 {
 		return nil, fmt.Errorf("no move of %s is in progress; to return after a completed move, run kubectl infra move %s --to HOST", g, g.args())
 	}
 	if p.next != nil && p.next.Spec.DataRole != v1alpha1.DataStandby {
@@ -154,8 +175,8 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 		return nil, err
 	}
 	// The annotation comes first. The new guest can become Active at any moment, and an edit does not stop it then.
-	if p.next != nil && p.current.Spec.Data != nil {
-		if err := o.instruct(ctx, p.current, v1alpha1.AnnotationAbortMove, p.next.Name); err != nil {
+	if next.UID != "" && p.current.Spec.Data != nil {
+		if err := o.instructAbort(ctx, p.current, next); err != nil {
 			return nil, err
 		}
 	}
@@ -163,11 +184,27 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	if err != nil {
 		return nil, fmt.Errorf("the contract was not reverted, so run the command again: %w", err)
 	}
+	o.warnReverted(fields)
+	result.Changed = true
+	return result, c.awaitResult(ctx, g.Contract, result, o, func(now *guestPair) (Progress, error) { return abortOf(now, p) })
+}
+
+func (o *DataOptions) instructAbort(ctx context.Context, old *v1alpha1.ComputeContract, next v1alpha1.ContractRequest) error {
+	if compute.MoveForced(old, next.UID) && !o.Force { // A forced rollback does not force its abort.
+		if err := o.instruct(ctx, old, v1alpha1.AnnotationForceMove, ""); err != nil {
+			return err
+		}
+	}
+	if err := o.instruct(ctx, old, v1alpha1.AnnotationAbortMove, next.ComputeContract); err != nil || !o.Force {
+		return err
+	}
+	return o.instruct(ctx, old, v1alpha1.AnnotationForceMove, string(next.UID))
+}
+
+func (o *DataOptions) warnReverted(fields []string) {
 	if len(fields) > 0 {
 		o.Warn("reverted " + strings.Join(fields, ", ") + " to the values of the old guest; if you have a manifest, revert it too")
 	}
-	result.Changed = true
-	return result, c.awaitResult(ctx, g.Contract, result, o, func(now *guestPair) (Progress, error) { return abortOf(now, p) })
 }
 
 // abortOf describes an aborted move. The second argument is the state before the abort.
@@ -178,6 +215,10 @@ func abortOf(p, before *guestPair) (Progress, error) {
 		return Progress{}, fmt.Errorf("the old guest ended before the move was aborted: see kubectl infra tree %s", d.Arg())
 	case d.Status.ObservedGeneration < d.Meta.Generation:
 		return Progress{Step: "Waiting for the controller"}, nil
+	case old.Spec.DataRole == v1alpha1.DataFenced && p.moveProblem() != "":
+		return blocked(p.moveProblem()), nil
+	case p.next != nil && compute.Data(p.next).Finished && !compute.Silent(p.next):
+		return Progress{Obstacle: "the new guest may still serve until its host confirms its end; --force continues without that"}, nil
 	case p.next != nil || old.Spec.DataRole == v1alpha1.DataFenced:
 		return Progress{Step: "Stopping the new guest"}, nil
 	case compute.Data(old).FinalBackup == "" && !compute.MayBeFenced(old):
@@ -192,32 +233,43 @@ func abortOf(p, before *guestPair) (Progress, error) {
 // reverted returns the contract without the edits that require a new guest, and the names of the
 // fields that differ.
 func (p *guestPair) reverted() (c *v1alpha1.Contract, fields []string) {
-	c = p.spec.DeepCopy()
-	old, host := p.current.Spec.DeepCopy(), p.current.Status.Winner
-	if slices.Contains(c.DenyBidderDIDs, host) {
-		revert(&fields, "denyBidderDids", &c.DenyBidderDIDs, slices.DeleteFunc(slices.Clone(c.DenyBidderDIDs), func(did string) bool { return did == host }))
-	}
-	if len(c.BidderDIDs) > 0 && !slices.Contains(c.BidderDIDs, host) {
-		revert(&fields, "bidderDids", &c.BidderDIDs, slices.DeleteFunc(old.BidderDIDs, func(did string) bool { return slices.Contains(c.DenyBidderDIDs, did) }))
-	}
-	if c.Data != nil && c.Data.From != "" && (compute.Data(p.current).PendingFrom == c.Data.From || !slices.Contains(compute.Data(p.current).AppliedFrom, c.Data.From)) {
+	c, old := p.spec.DeepCopy(), compute.AsPrevious(p.current, p.spec)
+	fields = revertHosts(c, old)
+	if c.Data.RestoreKey() != "" && !hasApplied(p.current, c.Data) {
 		revert(&fields, "data.from", &c.Data.From, "")
+		c.Data.RestoreToken = ""
 	}
-	now := &v1alpha1.ComputeContractSpec{
-		VMName: c.VMName, SSHAuthorizedKeys: c.SSHAuthorizedKeys, UserData: c.UserData, Image: c.Image, Resources: c.Resources, Ports: c.Ports, SecretsRef: old.SecretsRef,
-	}
+	now := c.GuestSpec()
+	now.SecretsRef = p.current.Spec.SecretsRef
 	if baseline := p.current.Annotations[v1alpha1.AnnotationBaseline]; baseline != "" && !now.NeedsNewGuest(baseline, "") {
 		return c, fields // The spec of an adopted guest can differ from a contract that nobody has edited.
 	}
+	return c, append(fields, revertGuest(c, old)...)
+}
+
+// revertHosts lets a contract accept the host of an earlier guest. It returns the fields that it has changed.
+func revertHosts(c *v1alpha1.Contract, old *v1alpha1.PreviousGuest) (fields []string) {
+	if slices.Contains(c.DenyBidderDIDs, old.Host) {
+		revert(&fields, "denyBidderDids", &c.DenyBidderDIDs, slices.DeleteFunc(slices.Clone(c.DenyBidderDIDs), func(did string) bool { return did == old.Host }))
+	}
+	if len(c.BidderDIDs) > 0 && !slices.Contains(c.BidderDIDs, old.Host) {
+		revert(&fields, "bidderDids", &c.BidderDIDs, slices.DeleteFunc(slices.Clone(old.BidderDIDs), func(did string) bool { return slices.Contains(c.DenyBidderDIDs, did) }))
+	}
+	return fields
+}
+
+// revertGuest is like revertHosts, for the fields that describe the guest.
+func revertGuest(c *v1alpha1.Contract, old *v1alpha1.PreviousGuest) (fields []string) {
 	revert(&fields, "resources", &c.Resources, old.Resources)
 	revert(&fields, "image", &c.Image, old.Image)
 	revert(&fields, "ports", &c.Ports, old.Ports)
-	if !compute.Adopted(p.current) { // The ComputeContract of an adopted guest may lack these fields.
-		revert(&fields, "vmName", &c.VMName, old.VMName)
-		revert(&fields, "sshAuthorizedKeys", &c.SSHAuthorizedKeys, old.SSHAuthorizedKeys)
-		revert(&fields, "userData", &c.UserData, old.UserData)
+	revert(&fields, "vmName", &c.VMName, old.VMName)
+	revert(&fields, "sshAuthorizedKeys", &c.SSHAuthorizedKeys, old.SSHAuthorizedKeys)
+	revert(&fields, "userData", &c.UserData, old.UserData)
+	if c.Data != nil {
+		revert(&fields, "data.prepare", &c.Data.Prepare, old.Prepare)
 	}
-	return c, fields
+	return fields
 }
 
 // revert sets a field, and appends the field's name to a list if the value has changed.

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -53,6 +55,7 @@ func Restart(_ *Deployment, c *v1alpha1.Contract) map[string]string {
 // with that message.
 func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.AwardPower, warn func(string)) error {
 	waiting := "no controller has responded; check that infra-controller is running"
+	var warned string
 	err := poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		switch {
@@ -81,12 +84,32 @@ func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.Awar
 		if applied.Status == metav1.ConditionTrue && waiting != "" {
 			warn(waiting)
 		}
+		failure := compute.DataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp)
+		if failure != nil && want.PowerState == v1alpha1.PowerStopped && failure.Reason != warned {
+			warned = failure.Reason
+			warn("the guest is backed up before it stops unless you pass --skip-backup, and reports " + printable.Line(failure.Reason+": "+failure.Message))
+		}
 		return applied.Status == metav1.ConditionTrue, nil
 	})
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("timed out: %s", waiting)
 	}
 	return err
+}
+
+// SkipStopBackup lets a guest stop without a backup. It waits until the ComputeContract has the request,
+// because the instruction applies only to that request.
+func (c *Client) SkipStopBackup(ctx context.Context, name string) error {
+	return poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+		cc, err := c.ComputeContract(ctx, name)
+		switch {
+		case err != nil || !compute.DeclaresData(cc) || compute.Departing(cc):
+			return true, err
+		case cc.Spec.PowerState != v1alpha1.PowerStopped:
+			return false, nil
+		}
+		return true, c.Recovery().Instruct(ctx, name, v1alpha1.AnnotationSkipStopBackup, strconv.FormatInt(cc.Generation, 10))
+	})
 }
 
 // StoppedError explains why a guest is not running, or returns nil if it is not stopped.

@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -46,7 +47,7 @@ func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) 
 			name, d.Spec.Provider, d.Spec.Tenant, d.Spec.Identity, d.Spec.Region)
 	case d.DeletionTimestamp != nil:
 		return fmt.Errorf("manageddeployment/%s is being deleted", name)
-	case d.Annotations[v1alpha1.AnnotationRebuild] != "":
+	case annotation.Enabled(d.Annotations[v1alpha1.AnnotationRebuild]):
 		return nil
 	case len(d.Status.Guests) == 0:
 		return fmt.Errorf("manageddeployment/%s has no guests to rebuild from: %s", name, rebuildObstacle(d))
@@ -114,7 +115,7 @@ func (c *Client) AwaitRebuild(ctx context.Context, name string, deadline time.Ti
 			return true, nil
 		case err != nil:
 			return false, err
-		case d.Annotations[v1alpha1.AnnotationRebuild] == "":
+		case !annotation.Enabled(d.Annotations[v1alpha1.AnnotationRebuild]):
 			return true, nil
 		case d.Status.Phase == v1alpha1.DeploymentFailed || time.Now().After(deadline):
 			return false, fmt.Errorf("manageddeployment/%s was not rebuilt: %s", name, rebuildObstacle(d))

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,16 +26,13 @@ type BackupRef struct {
 	Backup v1alpha1.Backup
 }
 
-// value returns a value of data.from that names the backup with the given digits.
-func (r *BackupRef) value(id string) string {
+// Value returns the value of data.from for the backup.
+func (r *BackupRef) Value() string {
 	if r.None {
 		return v1alpha1.FromNone
 	}
-	return strings.TrimPrefix(r.Repository+"@"+id, "@")
+	return strings.TrimPrefix(r.Repository+"@"+r.ID, "@")
 }
-
-// Value returns the value of data.from for the backup.
-func (r *BackupRef) Value() string { return r.value(r.ID) }
 
 // ParseBackupRef parses [NAME[/CONTRACT]@]ID or "none" without calling the API. NAME without a
 // contract refers to a guest from LastingDeployment.
@@ -140,12 +138,14 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 	if err != nil {
 		return nil, err
 	}
-	edited := p.spec.DeepCopy()
-	if edited.Data.From, err = p.unusedValue(r); err != nil {
+	if err := p.checkStopFirst(o); err != nil {
 		return nil, err
 	}
-	value := edited.Data.From
-	if value != p.spec.Data.From && p.running() && compute.Claimed(p.current) {
+	edited, started := p.spec.DeepCopy(), p.restores(r)
+	if !started {
+		edited.Data.From, edited.Data.RestoreToken = r.Value(), rand.Text()
+	}
+	if !started && p.running() && compute.Claimed(p.current) {
 		if err := p.confirmRestore(ctx, r, o); err != nil {
 			return nil, err
 		}
@@ -154,7 +154,11 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 	if err != nil {
 		return nil, err
 	}
-	err = c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) { return restoreOf(p, value) })
+	stored := result.Deployment.Declared(g.Contract).Data // A server of an earlier release drops the token.
+	if hasApplied(p.current, stored) {
+		return nil, fmt.Errorf("%s has already restored %s, and the server is too old to repeat that: upgrade it, or specify more digits of the ID", p, r.Value())
+	}
+	err = c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) { return restoreOf(p, stored) })
 	if errors.Is(err, errNoSuchBackup) && result.Changed { // The value would block the contract's next guest.
 		quiet := &DataOptions{FieldManager: o.FieldManager}
 		if _, failed := c.editContract(ctx, DeclaredGuest{result.Deployment, g.Contract}, p.spec, quiet); failed != nil {
@@ -166,8 +170,8 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 }
 
 func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOptions) error {
-	if err := p.checkHandover(); err != nil {
-		return err
+	if p.spec.PowerState == v1alpha1.PowerStopped {
+		return fmt.Errorf("nothing was changed, because the new guest would be stopped too: run `kubectl infra start %s` first", p.args())
 	}
 	if c := dataProblem(p.current.Status.Conditions); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
 		return fmt.Errorf("the storage has no backups of %s, so nothing was changed: correct the location, "+
@@ -177,45 +181,29 @@ func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOpt
 	if r.None {
 		data = "starts empty"
 	}
-	return o.confirm(ctx, "This replaces the guest of %s with a guest that %s. The old guest first takes a final backup of %s. "+
+	return o.confirm(ctx, "This replaces the guest of %s with a guest that %s. The old guest first attempts a final backup of %s. "+
 		"Its other files are not kept.", p, data, p.paths())
 }
 
-// unusedValue returns a value of data.from that names the backup and that the repository has not
-// applied yet. Each value applies only once, so a repeated restore uses another prefix of the ID.
-func (p *guestPair) unusedValue(r *BackupRef) (string, error) {
-	id, applied := cmp.Or(r.Backup.ID, r.ID), append([]string{p.remembered().AppliedFrom}, compute.Data(p.current).AppliedFrom...)
-	lengths, start := len(id)-shortIDLength+1, len(r.ID)-shortIDLength
-	known := p.running() && compute.Claimed(p.current)
-	if r.None {
-		lengths, start = 1, 0
-	} else if !known {
-		// Only a guest's status lists the applied values. The generation differs for each edit, so it selects an unused length.
-		start = int(p.Deployment.Meta.Generation)
+// restores reports whether an earlier command has started the restore of a backup, which is not complete.
+func (p *guestPair) restores(r *BackupRef) bool {
+	data := p.spec.Data
+	if data.From != r.Value() || p.current == nil || compute.Departing(p.current) {
+		return false
 	}
-	var unused []string
-	for i := range lengths {
-		if value := r.value(id[:min(len(id), shortIDLength+(start+i)%lengths)]); !slices.Contains(applied, value) {
-			unused = append(unused, value)
-		}
-	}
-	switch from := p.spec.Data.From; {
-	case len(unused) == 0 && r.None && !known:
-		return "", fmt.Errorf("%s has already applied data.from: none, and each value applies only once: "+
-			"if its storage is empty, remove data.from from the contract, and run the command again", p)
-	case len(unused) == 0 && r.None:
-		return "", fmt.Errorf("%s has already started empty once, and data.from: none applies only once: delete the files in the guest, or use another contract name", p)
-	case len(unused) == 0:
-		return "", fmt.Errorf("%s has already restored %s, and each value of data.from applies only once: specify more digits of the ID", p, r.Value())
-	case slices.Contains(unused, from) && (known || p.current != nil && p.wantsGuest() && !p.current.Status.Phase.Finished()):
-		return from, nil // An earlier command has started this restore.
-	}
-	return unused[0], nil
+	spent := p.next == nil && p.remembered().AppliedFrom == data.RestoreKey()
+	return !spent && !hasApplied(p.current, data)
 }
 
-// restoreOf describes a restore, for which the contract has received the given value of data.from.
-func restoreOf(p *guestPair, value string) (Progress, error) {
-	if p.spec != nil && (p.spec.Data == nil || p.spec.Data.From != value) {
+// hasApplied reports whether the restore that data requests precedes a guest, which may be nil.
+func hasApplied(cc *v1alpha1.ComputeContract, data *v1alpha1.ContractData) bool {
+	return slices.Contains(compute.Data(cc).AppliedFrom, data.RestoreKey()) && compute.Data(cc).PendingFrom != data.From
+}
+
+// restoreOf describes a restore, for which the contract has received the given data.
+func restoreOf(p *guestPair, data *v1alpha1.ContractData) (Progress, error) {
+	value := data.From
+	if p.spec != nil && p.spec.Data.RestoreKey() != data.RestoreKey() {
 		return Progress{}, errReverted
 	}
 	for _, cc := range []*v1alpha1.ComputeContract{p.next, p.current} {
@@ -229,8 +217,7 @@ func restoreOf(p *guestPair, value string) (Progress, error) {
 			}
 		}
 	}
-	applied := slices.Contains(compute.Data(p.current).AppliedFrom, value) && compute.Data(p.current).PendingFrom != value
-	progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return applied })
+	progress, err := replacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return hasApplied(cc, data) })
 	if progress.ready {
 		return startOf(p.current)
 	}

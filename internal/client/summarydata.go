@@ -14,6 +14,8 @@ type BackupSummary struct {
 	// ID and Time identify the newest backup. They are empty if no backup is known.
 	ID   string       `json:"id,omitempty"`
 	Time *metav1.Time `json:"time,omitempty"`
+	// Inconsistent is true if files changed while that backup was taken.
+	Inconsistent bool `json:"inconsistent,omitempty"`
 	// Reason and Message explain why backups are overdue or fail. They are empty otherwise.
 	Reason  string `json:"reason,omitempty"`
 	Message string `json:"message,omitempty"`
@@ -36,7 +38,7 @@ func (v *guestView) backup() *BackupSummary {
 	s, p := &BackupSummary{}, v.pair()
 	// The first guest claims the repository with an empty snapshot, which does not count as a backup.
 	if b := p.backups(); len(b) > 1 || len(b) == 1 && (b[0].Kind != v1alpha1.BackupClaim || b[0].Size != 0) {
-		s.ID, s.Time = b[0].ID, &b[0].Time
+		s.ID, s.Time, s.Inconsistent = b[0].ID, &b[0].Time, b[0].Inconsistent
 	}
 	if failure := p.remembered().FinalBackupFailure; failure != "" && !p.running() {
 		s.Reason, s.Message = v1alpha1.ReasonFinalBackupFailed, failure

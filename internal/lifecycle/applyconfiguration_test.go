@@ -20,7 +20,7 @@ func TestApplyConfigurationHasEveryField(t *testing.T) {
 		Name: "a", VMName: "vm", BidderDIDs: []string{"did:web:a.example"}, DenyBidderDIDs: []string{"did:web:b.example"},
 		SSHAuthorizedKeys: []string{"ssh-ed25519 AAAA"}, UserData: "#!/bin/sh", Policy: "prefer", PolicyArgs: []string{"x"},
 		VMReadyTimeoutSec: new(int32(7)), Image: "debian", Ports: []v1alpha1.ContractPort{{Name: "web", Port: 80}},
-		Resources: &v1alpha1.ComputeResources{CPU: new(resource.MustParse("2"))},
+		Resources: &v1alpha1.ComputeResources{CPU: new(resource.MustParse("2"))}, Data: &v1alpha1.ContractData{Prepare: "#!/bin/sh"},
 	}}
 	d.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "a", SecretRef: v1alpha1.SecretReference{Name: "tls"}}}
 	want := contractSpec(d, &d.Spec.Contracts[0])
@@ -28,6 +28,7 @@ func TestApplyConfigurationHasEveryField(t *testing.T) {
 	want.KeepSeconds = new(int32(60))
 	want.Data = &v1alpha1.ContractData{
 		Paths: []string{"/srv"}, EverySeconds: new(int32(1)), KeepDays: new(int32(2)), MaxPauseSeconds: new(int32(3)), MaxSize: new(resource.MustParse("4Gi")), From: v1alpha1.FromNone,
+		Prepare: "#!/bin/sh", Exclude: []string{"/srv/a"}, RestoreToken: "1",
 	}
 	want.Backup = &v1alpha1.BackupLocation{Repository: "web/a", SecretRef: &v1alpha1.SecretReference{Name: "s3"}, Latest: "0123abcd", FromApplied: true}
 	want.DataRole = v1alpha1.DataStandby

@@ -83,7 +83,7 @@ func (s step) addData(spec *v1alpha1.ComputeContractSpec, role v1alpha1.DataRole
 		Repository:  v1alpha1.BackupRepository(s.Deployment.Name, s.name),
 		SecretRef:   s.Deployment.Spec.BackupOf(s.name).SecretRef.DeepCopy(),
 		Latest:      newest(s.data.Backups).ID,
-		FromApplied: data.From != "" && data.From == s.data.AppliedFrom,
+		FromApplied: data.From != "" && data.RestoreKey() == s.data.AppliedFrom,
 	}
 }
 
@@ -162,7 +162,7 @@ func (s step) syncSettings(r *result, cc *v1alpha1.ComputeContract) {
 	case unapproved:
 	case data != nil && (!s.moves() || s.sameData(cc)): // Both guests of a move must transfer the same data.
 		next.Spec.Data, next.Spec.Backup.SecretRef = data.DeepCopy(), d.Spec.BackupOf(s.name).SecretRef.DeepCopy()
-		next.Spec.Backup.FromApplied = data.From != "" && data.From == s.data.AppliedFrom
+		next.Spec.Backup.FromApplied = data.From != "" && data.RestoreKey() == s.data.AppliedFrom
 	case d.backupsWithheld(s.name), d.lacksBackups(s.name), s.moves(): // Only the removal of data stops backups.
 	case compute.Role(cc) == v1alpha1.DataActive && !compute.MayBeFenced(cc):
 		next.Spec.Data, next.Spec.Backup, next.Spec.DataRole = nil, nil, ""
@@ -187,8 +187,8 @@ func (s step) activate(r *result) {
 	forced := cc.Annotations[v1alpha1.AnnotationAbortMove] != ""
 	if compute.Role(cc) == v1alpha1.DataActive {
 		// The annotation permits the guest's claim until the fence has ended. It must then be removed,
-		// because the next move can reuse the name in it.
-		if !compute.MayBeFenced(cc) {
+		// because the next move can reuse the name in it. A rollback does not wait for a broken guest.
+		if !compute.MayBeFenced(cc) || s.needsRollback(cc) && !s.aborted(cc) {
 			delete(r.edit(cc).Annotations, v1alpha1.AnnotationAbortMove)
 		}
 		return
@@ -212,6 +212,7 @@ func (s step) activate(r *result) {
 	default:
 		next := r.edit(cc)
 		next.Spec.DataRole, next.Spec.Backup.Predecessor = v1alpha1.DataActive, ""
+		next.Spec.Backup.Verify, next.Spec.Backup.Aborted = false, false
 		if compute.Role(cc) == v1alpha1.DataStandby && r.replacementEntry != nil {
 			next.Spec.Backup.Predecessor = r.replacementEntry.ComputeContract
 		}

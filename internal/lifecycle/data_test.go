@@ -147,12 +147,14 @@ func TestFromStartsMoveOnlyIfItsBackupExists(t *testing.T) {
 	w.set(old, v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonPathMissing)
 	next.Status.Data.Restored = "0123abcd"
 	w.expect("guests: Fenced, Standby; move: FinalBackup")
-	old.Status.Data.FenceID = "f"
+	old.Status.Data.FenceID, old.Status.Data.FinalBackupFailed, old.Status.KeepSeconds = "f", true, nil
+	w.expectCondition(v1alpha1.ConditionMoving, metav1.ConditionFalse, v1alpha1.ReasonMoveBlocked, "its host keeps no disk")
+	old.Annotations[v1alpha1.AnnotationForceMove] = string(next.UID)
 	w.expect("guests: Fenced, Active; move: Restoring")
 	w.claim(next)
 	next.Status.Data.AppliedFrom = []string{"0123abcd"}
-	if w.settle(); !next.Spec.Backup.FromApplied || next.Spec.Backup.Predecessor != "" {
-		t.Errorf("backup = %+v, want fromApplied and no predecessor", next.Spec.Backup)
+	if w.settle(); !next.Spec.Backup.FromApplied {
+		t.Errorf("backup = %+v, want fromApplied", next.Spec.Backup)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -39,6 +40,7 @@ func (s step) rememberData() v1alpha1.ContractDataStatus {
 	}
 	guests = slices.DeleteFunc(guests, func(cc *v1alpha1.ComputeContract) bool { return compute.Role(cc) == "" })
 	out.Backups, out.AppliedFrom = currentBackups(out.Backups, guests), s.appliedFrom(out.AppliedFrom, guests)
+	out.Previous = s.previous(out.Previous)
 	last := newest(out.Backups)
 	for _, cc := range guests {
 		if last.Kind != v1alpha1.BackupClaim && last.Generation == compute.Data(cc).Generation && last.Generation > 0 {
@@ -87,12 +89,12 @@ func currentBackups(remembered []v1alpha1.Backup, guests []*v1alpha1.ComputeCont
 func (s step) appliedFrom(remembered string, guests []*v1alpha1.ComputeContract) string {
 	data := s.Deployment.agreedData(s.name)
 	switch {
-	case data == nil || data.From == remembered:
+	case data == nil || data.RestoreKey() == remembered:
 		return remembered
 	case slices.ContainsFunc(guests, func(cc *v1alpha1.ComputeContract) bool {
-		return cc.Spec.Data.From == data.From && slices.Contains(compute.Data(cc).AppliedFrom, data.From)
+		return cc.Spec.Data.RestoreKey() == data.RestoreKey() && slices.Contains(compute.Data(cc).AppliedFrom, data.RestoreKey())
 	}):
-		return data.From
+		return data.RestoreKey()
 	}
 	return ""
 }
@@ -104,12 +106,12 @@ func finalBackupFailure(cc *v1alpha1.ComputeContract) string {
 	if c := compute.Condition(cc, v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed && compute.Departing(cc) {
 		return cmp.Or(c.Message, "the last changes are not backed up")
 	}
-	accountedFor := data.FinalBackup != "" || cc.Annotations[v1alpha1.AnnotationSkipFinalBackup] != ""
+	accountedFor := data.FinalBackup != "" || annotation.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup])
 	if !Finished(cc) || !compute.Claimed(cc) || accountedFor {
 		return ""
 	}
 	what := "its last changes"
-	if last := compute.LastBackup(cc); !last.IsZero() {
+	if last := compute.LastIntactBackup(cc); !last.IsZero() {
 		what = "changes since " + last.UTC().Format(time.RFC3339)
 	}
 	return fmt.Sprintf("the guest has ended, and %s are not backed up; if the host has kept the disk, `kubectl infra undelete` gets it back", what)

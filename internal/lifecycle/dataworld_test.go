@@ -166,6 +166,7 @@ func (w *dataWorld) set(cc *v1alpha1.ComputeContract, kind string, status metav1
 
 func (w *dataWorld) place(cc *v1alpha1.ComputeContract, host string) {
 	cc.Status.Phase, cc.Status.Winner, cc.Status.Receipt = v1alpha1.ComputeRequesting, host, &v1alpha1.ContractReceipt{}
+	cc.Status.KeepSeconds = new(int32(3600))
 }
 
 func (w *dataWorld) backUp(cc *v1alpha1.ComputeContract, kind v1alpha1.BackupKind) string {

@@ -174,6 +174,7 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 		s.replace(&r)
 		s.syncChecks(&r)
 		s.syncData(&r)
+		s.describeSuccessor(&r)
 		s.syncPower(&r)
 		s.storeBaselines(&r)
 		if s.entry == nil && r.entry != nil {

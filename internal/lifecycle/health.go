@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -162,7 +163,7 @@ func (o *Observed) userDataDeadline(r result) time.Time {
 		return time.Time{}
 	}
 	start := r.current.Status.HeldAt.Time
-	if c := r.condition(v1alpha1.ConditionRestored, metav1.ConditionTrue); c != nil && r.current.Annotations[v1alpha1.AnnotationCreatedWithData] != "" && c.LastTransitionTime.After(start) {
+	if c := r.condition(v1alpha1.ConditionRestored, metav1.ConditionTrue); c != nil && annotation.Enabled(r.current.Annotations[v1alpha1.AnnotationCreatedWithData]) && c.LastTransitionTime.After(start) {
 		start = c.LastTransitionTime.Time // The user data starts after the restore.
 	}
 	return start.Add(health.UserDataTimeout)

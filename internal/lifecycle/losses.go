@@ -64,7 +64,7 @@ func (s step) appendLoss(losses []v1alpha1.GuestLoss, cc *v1alpha1.ComputeContra
 		Contract: s.name, Award: truncate(recovery.KeyOf(attempt), maxAward), Reason: reason, KeptUntil: cc.Status.KeptUntil,
 		Since: ptr.Deref(cc.Status.HeldAt, cc.CreationTimestamp), At: ptr.Deref(attempt.ClosedAt, metav1.NewTime(s.Now).Rfc3339Copy()),
 	}
-	if last := compute.LastBackup(cc); !last.IsZero() {
+	if last := compute.LastIntactBackup(cc); !last.IsZero() {
 		loss.Since = metav1.NewTime(last)
 	}
 	stored := s.Deployment.Status.Losses

@@ -6,6 +6,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -118,19 +119,22 @@ func (s step) advanceMove(r *result, state moveState) {
 		spec.DataRole, spec.Backup.Predecessor = v1alpha1.DataFenced, ""
 	case movePromoting:
 		r.edit(next).Spec.DataRole = v1alpha1.DataActive
-		if compute.Data(old).FinalBackup != "" {
-			r.edit(next).Spec.Backup.Predecessor = old.Name
-		}
+		r.edit(next).Spec.Backup.Predecessor = old.Name
+		s.expectPorts(r)
+	case moveReadingBack:
+		r.edit(old).Spec.Backup.Verify = true
+		s.expectPorts(r)
 	case moveCatchingUp:
 		r.edit(next).Spec.DataRole = v1alpha1.DataActive
 	case moveFailed:
 		if !Finished(next) {
 			r.edit(next).Spec.DataRole = v1alpha1.DataFenced
 		}
-	case moveAborting:
-		r.edit(next).Spec.Release = true
+	case moveSavingNewGuest, moveAborting:
+		spec := &r.edit(next).Spec
+		spec.Release = state == moveAborting
 		if compute.Role(next) != v1alpha1.DataStandby {
-			r.edit(next).Spec.DataRole = v1alpha1.DataFenced
+			spec.DataRole, spec.Backup.Aborted = v1alpha1.DataFenced, true
 		}
 	case moveResuming:
 		s.resume(r)
@@ -141,6 +145,13 @@ func (s step) advanceMove(r *result, state moveState) {
 		r.acts = append(r.acts, s.retire(next)...)
 	case moveDropped:
 		r.replacementEntry = nil
+	}
+}
+
+// expectPorts tells the new guest on which ports the old one listened. After a rollback, they can differ.
+func (s step) expectPorts(r *result) {
+	if ports := compute.Data(r.current).ListeningPorts; len(ports) > 0 && !s.needsRollback(r.current) {
+		metav1.SetMetaDataAnnotation(&r.edit(r.replacement).ObjectMeta, v1alpha1.AnnotationExpectedPorts, annotation.FormatPorts(ports))
 	}
 }
 
@@ -158,7 +169,7 @@ func (s step) createStandby(old *v1alpha1.ComputeContract) Action {
 func (s step) resume(r *result) {
 	old := r.edit(r.current)
 	if compute.Role(old) != "" {
-		old.Spec.DataRole = v1alpha1.DataActive
+		old.Spec.DataRole, old.Spec.Backup.Verify = v1alpha1.DataActive, false
 	}
 	if s.aborting() {
 		old.Annotations[v1alpha1.AnnotationAbortedMove] = s.abortedKey(r)

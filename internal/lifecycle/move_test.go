@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -84,7 +85,7 @@ func TestAbortedMoveRestartsOnlyAfterAnEdit(t *testing.T) {
 		old.Annotations[v1alpha1.AnnotationAbortMove] = next.Name
 		if state >= restoring {
 			w.expect("guests: Fenced, released Fenced; move: Aborting")
-			next.Status.Data.Finished = true
+			next.Status.Data.Finished, next.Status.Data.FenceID = true, "f"
 			w.expect("guests: Active, released Fenced")
 			if old.Annotations[v1alpha1.AnnotationAbortMove] == "" {
 				w.t.Fatal("the annotation was removed before the old guest has claimed the repository")
@@ -240,7 +241,7 @@ func TestNoticeMovesGuestToAnotherHost(t *testing.T) {
 		w.agree()
 		w.set(w.guests[0], v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice)
 		old, next := w.moveUntil(starting)
-		if permits(&next.Spec, hostA) || !permits(&next.Spec, hostB) {
+		if compute.Permits(&next.Spec, hostA) || !compute.Permits(&next.Spec, hostB) {
 			t.Errorf("spec = %+v, want only the draining host excluded", next.Spec)
 		}
 		w.configure(next, metav1.ConditionTrue)

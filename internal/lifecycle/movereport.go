@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -68,6 +69,31 @@ func (s step) describeMove(r *result, state moveState) *moveReport {
 			return moveAt(v1alpha1.ReasonStarting, "waiting for the checks of the new guest (`kubectl infra move --abort` returns to the old one): "+unmet.Message)
 		}
 		return moveAt(v1alpha1.ReasonStarting, "waiting for the user data of the new guest"+dataProblem(next, v1alpha1.ConditionConfigured))
+	case moveReadingBack, moveEndingFirst:
+		return moveAt(v1alpha1.ReasonFinalBackup, "the final backup is read back, because the old guest ends first"+dataProblem(old, v1alpha1.ConditionBackedUp))
+	}
+	return s.describeDetour(r, state)
+}
+
+// describeDetour is like describeMove, for the states that delay or undo a move.
+func (s step) describeDetour(r *result, state moveState) *moveReport {
+	old, next := r.current, r.replacement
+	switch state {
+	case moveHostFull:
+		return moveAt(v1alpha1.ReasonWaitingForHost, "no host has bid for a second guest; if the host is full, `kubectl infra move --stop-first` ends the old guest first"+progressOf(next))
+	case movePathMissing:
+		return blockedMove(fmt.Sprintf("the old guest does not have %.300q, so the directory that you meant may not move; correct data.paths, or create the directory and run `kubectl infra backup`",
+			strings.Join(compute.Data(old).MissingPaths, ", ")))
+	case moveHalting:
+		return moveAt(v1alpha1.ReasonFinalBackup, "the old guest did not stop its processes, so its host is asked to stop it; to continue although it may still serve, run `kubectl infra move --force`")
+	case moveRollbackUnsafe:
+		return blockedMove("the old guest has no final backup, and its host keeps no disk; to discard its last changes, run `kubectl infra move --force`; to keep the guest, use --abort" +
+			dataProblem(old, v1alpha1.ConditionBackedUp))
+	case moveAbortUnsafe:
+		return blockedMove("the new guest has no final backup, and its host keeps no disk; to discard its writes, run `kubectl infra move --abort --force`" + dataProblem(next, v1alpha1.ConditionBackedUp))
+	case moveAwaitingEnd:
+		return &moveReport{proceeds: next != nil && !Finished(next), reason: v1alpha1.ReasonAborting,
+			message: "the old guest stays fenced until the end of the new guest is confirmed; to continue although both may serve, run `kubectl infra move --abort --force`"}
 	case moveGuestStopped:
 		return blockedMove(messageStartFirst)
 	case movePaused:
@@ -75,9 +101,9 @@ func (s step) describeMove(r *result, state moveState) *moveReport {
 	case moveFailed:
 		return failedMove(promotedFailure(next))
 	case moveGuestDeleted:
-		return failedMove("its ComputeContract was deleted")
-	case moveAborting, moveResuming:
-		return &moveReport{proceeds: true, reason: v1alpha1.ReasonAborting, message: "the new guest is released, and the old guest continues"}
+		return failedMove("its ComputeContract was deleted, so the abort requires --force")
+	case moveSavingNewGuest, moveAborting, moveResuming:
+		return &moveReport{proceeds: true, reason: v1alpha1.ReasonAborting, message: "the new guest is being stopped, and the old guest continues after that"}
 	case moveRetrying:
 		return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "the old guest keeps serving, and the move is retried within 10 minutes; the new guest failed: " + r.replacementFailure}
 	}
@@ -90,7 +116,7 @@ func stuck(r *result, state moveState) bool {
 	switch state {
 	case moveWaitingForHost, moveCopyingData, moveRestoring:
 		return compute.NobodyCanBid(next) || compute.DataFailure(next.Status.Conditions, v1alpha1.ConditionRestored) != nil
-	case moveBackingUp, moveFinalBackup:
+	case moveBackingUp, moveFinalBackup, moveReadingBack:
 		failure := compute.DataFailure(old.Status.Conditions, v1alpha1.ConditionBackedUp)
 		return compute.Unreachable(old) || failure != nil && failure.Reason != v1alpha1.ReasonOverdue
 	}

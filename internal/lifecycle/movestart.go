@@ -22,21 +22,16 @@ func (s step) evacuates(old *v1alpha1.ComputeContract) bool {
 	return movable && compute.Notice(old) != nil
 }
 
-// permits reports whether a spec accepts the bids of a host.
-func permits(spec *v1alpha1.ComputeContractSpec, host string) bool {
-	return !slices.Contains(spec.DenyBidderDIDs, host) && (len(spec.BidderDIDs) == 0 || slices.Contains(spec.BidderDIDs, host))
-}
-
 // mayRunOn reports whether a guest is on a host, or may still be placed there.
 func mayRunOn(cc *v1alpha1.ComputeContract, host string) bool {
-	return permits(&cc.Spec, host) && cmp.Or(cc.Status.Winner, host) == host
+	return compute.Permits(&cc.Spec, host) && cmp.Or(cc.Status.Winner, host) == host
 }
 
 // exclude changes a spec so that it rejects the bids of a host. It returns false and changes nothing
 // if that is impossible, for example because the spec names only that host.
 func exclude(spec *v1alpha1.ComputeContractSpec, host string) bool {
 	switch {
-	case !permits(spec, host):
+	case !compute.Permits(spec, host):
 	case len(spec.BidderDIDs) > 1:
 		spec.BidderDIDs = slices.DeleteFunc(slices.Clone(spec.BidderDIDs), func(did string) bool { return did == host })
 	case len(spec.BidderDIDs) == 1 || host == "" || len(spec.DenyBidderDIDs) >= maxDenied:
@@ -57,7 +52,7 @@ func moveKey(requested string, data *v1alpha1.ContractData, evacuation bool) str
 	if data == nil {
 		data = &v1alpha1.ContractData{}
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q %q %t", requested, data.Paths, data.From, evacuation))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q %q %t", requested, data.Paths, data.RestoreKey(), evacuation))
 	return hex.EncodeToString(sum[:16])
 }
 
@@ -75,7 +70,7 @@ func (s step) sameData(cc *v1alpha1.ComputeContract) bool {
 	if data == nil || compute.Role(cc) == "" {
 		return false
 	}
-	return slices.Equal(cc.Spec.Data.Paths, data.Paths) && cc.Spec.Data.From == data.From
+	return slices.Equal(cc.Spec.Data.Paths, data.Paths) && cc.Spec.Data.RestoreKey() == data.RestoreKey()
 }
 
 // wantsMove reports whether the contract still requires the move that is in progress.
@@ -117,6 +112,8 @@ func (s step) readyToMove(r *result) bool {
 		r.blocked, r.move = true, blockedMove(s.Gate.Message)
 	case s.Deployment.withheld(s.name):
 		r.withheld, r.move = true, blockedMove(s.Deployment.withheldMessage(s.name))
+	case s.readyToRollBack(old):
+		return true
 	case s.stopped(old):
 		r.move = blockedMove(messageStartFirst)
 	case !s.sameData(old) || !compute.Claimed(old) || !unfenced(old):
@@ -125,6 +122,14 @@ func (s step) readyToMove(r *result) bool {
 		return true
 	}
 	return false
+}
+
+// readyToRollBack reports whether a rollback is due and may start. It requires nothing of the old guest.
+func (s step) readyToRollBack(old *v1alpha1.ComputeContract) bool {
+	if !s.needsRollback(old) || s.Deployment.contract(s.name).PowerState == v1alpha1.PowerStopped {
+		return false
+	}
+	return s.sameData(old) && compute.Role(old) == v1alpha1.DataActive && old.Annotations[v1alpha1.AnnotationAbortMove] == ""
 }
 
 // unfenced reports whether a guest is Active, and nothing remains of an earlier move's fence.

@@ -25,7 +25,15 @@ const (
 	moveRestoring                       // Fenced, Active
 	moveStarting                        // Fenced, Active: see moveCompletes
 
+	// If the old guest ends first, these states follow moveFinalBackup. See stopfirst.go.
+	moveReadingBack
+	moveEndingFirst
+
 	// These states delay a move.
+	moveHostFull       // No host has room for a second guest.
+	movePathMissing    // The old guest lacks a declared path.
+	moveHalting        // The old guest of a rollback has no fence, so its host stops it.
+	moveRollbackUnsafe // Nothing would keep the last writes of the old guest.
 	moveNameTaken      // Another object has the name of the new ComputeContract.
 	moveGuestStopped   // A stopped guest cannot transfer data.
 	movePaused         // The deployment is on hold, or its awards are unchecked.
@@ -37,11 +45,14 @@ const (
 	moveGuestDeleted
 
 	// These states undo a move, in this order.
-	moveAborting  // The new guest is released.
-	moveResuming  // The new guest can add no backups, so the old guest becomes Active.
-	moveRetrying  // The new guest has failed, and is kept until the next attempt is due.
-	moveAbandoned // The new ComputeContract is deleted.
-	moveDropped   // The entry has no ComputeContract, and is removed.
+	moveSavingNewGuest // The new guest needs a final backup, because its host keeps no disk.
+	moveAbortUnsafe    // That backup has failed.
+	moveAborting       // The new guest is released.
+	moveAwaitingEnd    // The new guest may still serve.
+	moveResuming       // The new guest can add no backups, so the old guest becomes Active.
+	moveRetrying       // The new guest has failed, and is kept until the next attempt is due.
+	moveAbandoned      // The new ComputeContract is deleted.
+	moveDropped        // The entry has no ComputeContract, and is removed.
 )
 
 // moveState returns the state of the contract's move. It changes nothing.
@@ -51,6 +62,8 @@ func (s step) moveState(r *result) moveState {
 		return s.stateWithoutGuest(r)
 	case compute.Role(next) != v1alpha1.DataStandby:
 		return s.stateAfterPromotion(r)
+	case s.freesSlot(r):
+		return s.stateOfTransfer(r)
 	case compute.Departing(next):
 		return s.stateOfUndo(r)
 	}
@@ -60,10 +73,13 @@ func (s step) moveState(r *result) moveState {
 // stateWithoutGuest applies if the new ComputeContract was deleted or has not been created.
 func (s step) stateWithoutGuest(r *result) moveState {
 	deleted := r.replacementEntry.UID != ""
+	mayServe := deleted && compute.Role(r.current) == v1alpha1.DataFenced
 	switch {
+	case mayServe && s.aborting() && !r.forced():
+		return moveAwaitingEnd
 	case s.aborting() && !s.resumed(r):
 		return moveResuming
-	case deleted && compute.Role(r.current) == v1alpha1.DataFenced:
+	case mayServe:
 		return moveGuestDeleted
 	case s.paused:
 		return movePaused
@@ -95,32 +111,52 @@ func (s step) stateWithStandby(r *result) moveState {
 	case !s.wantsMove(r) || s.standbyFailure(r) != "":
 		return moveAborting
 	case next.Status.Receipt == nil:
-		return moveWaitingForHost
-	case s.stopped(old) || s.stopped(next):
-		return moveGuestStopped
+		return s.stateWithoutHost(r)
 	}
-	return s.stateOfTransfer(old, next)
+	return s.stateOfTransfer(r)
 }
 
-// stateOfTransfer applies while both guests run and the new one is Standby.
-func (s step) stateOfTransfer(old, next *v1alpha1.ComputeContract) moveState {
-	// A rollback must work after a declared directory was deleted, although no backup succeeds then.
-	failure := compute.Condition(old, v1alpha1.ConditionBackedUp, metav1.ConditionFalse)
-	waived := s.needsRollback(old) && failure != nil && failure.Reason == v1alpha1.ReasonPathMissing
-	fenced := compute.Role(old) == v1alpha1.DataFenced
+// stateOfTransfer applies while the new guest is Standby, and either exists or waits for the old guest's slot.
+func (s step) stateOfTransfer(r *result) moveState {
+	old, next := r.current, r.replacement
+	rollsBack := s.needsRollback(old) // A rollback does not depend on the old guest.
 	switch {
-	case fenced && compute.Data(old).FinalBackup != "":
-		return movePromoting
-	case fenced && waived && compute.MayBeFenced(old):
-		return movePromoting
-	case fenced:
-		return moveFinalBackup
-	case compute.Data(old).ObservedRequest != string(next.UID) && !waived:
+	case s.stopped(next), s.stopped(old) && !rollsBack:
+		return moveGuestStopped
+	case compute.Role(old) == v1alpha1.DataFenced:
+		return s.stateOfHandover(r)
+	case rollsBack:
+	case compute.Data(old).ObservedRequest != string(next.UID):
 		return moveBackingUp
-	case !s.caughtUp(old, next) || compute.Unreachable(next):
+	case len(compute.Data(old).MissingPaths) > 0 && compute.Notice(old) == nil:
+		return movePathMissing
+	}
+	if next.Status.Receipt != nil && (!s.caughtUp(old, next) || compute.Unreachable(next)) {
 		return moveCopyingData
 	}
 	return moveFencing
+}
+
+// stateOfHandover applies while the old guest is Fenced and the new one is Standby.
+func (s step) stateOfHandover(r *result) moveState {
+	old, data := r.current, compute.Data(r.current)
+	switch {
+	case data.FinalBackup != "":
+	case !data.FinalBackupFailed || !s.needsRollback(old):
+		return moveFinalBackup
+	case r.forced():
+	case !compute.WritesKept(old):
+		return moveRollbackUnsafe
+	case !compute.Silent(old):
+		return moveHalting
+	}
+	switch {
+	case !compute.StopFirstRequested(r.current, r.replacement) && !s.sharesPorts(r):
+		return movePromoting
+	case !data.Verified:
+		return moveReadingBack
+	}
+	return moveEndingFirst
 }
 
 // stateAfterPromotion applies once the new guest has been Active.
@@ -131,7 +167,7 @@ func (s step) stateAfterPromotion(r *result) moveState {
 	case !compute.MayBackUp(next) && (s.aborting() || oldIsActive):
 		return s.stateOfUndo(r)
 	case s.aborting():
-		return moveAborting
+		return stateOfAbort(r)
 	case oldIsActive:
 		return moveFencing // Someone has edited a role by hand.
 	case promotedFailure(next) != "" || compute.Departing(next) || compute.Role(next) == v1alpha1.DataFenced:
@@ -144,12 +180,29 @@ func (s step) stateAfterPromotion(r *result) moveState {
 	return moveStarting
 }
 
+// stateOfAbort applies while the new guest of an aborted move can still be backed up.
+func stateOfAbort(r *result) moveState {
+	switch next := r.replacement; {
+	case compute.WritesKept(next) || compute.Departing(next) || r.forced():
+		return moveAborting
+	case compute.Data(next).FinalBackupFailed:
+		return moveAbortUnsafe
+	}
+	return moveSavingNewGuest
+}
+
+// forced reports whether a user has accepted that both guests may serve, and that writes may be lost.
+func (r *result) forced() bool { return compute.MoveForced(r.current, r.replacementEntry.UID) }
+
 // stateOfUndo applies if the new guest can no longer take over, and its writes need no protection.
 // The old guest continues before the new guest's entry is superseded.
 func (s step) stateOfUndo(r *result) moveState {
 	next := r.replacement
+	resumes := !compute.Departing(r.current) && !s.resumed(r)
 	switch {
-	case !compute.Departing(r.current) && !s.resumed(r):
+	case resumes && !compute.Silent(next) && !r.forced():
+		return moveAwaitingEnd
+	case resumes:
 		return moveResuming
 	case s.paused:
 		return movePaused

@@ -21,16 +21,30 @@ func (s step) syncPower(r *result) {
 		return
 	}
 	for _, cc := range []*v1alpha1.ComputeContract{r.current, r.replacement} {
-		if s.committed() && compute.Role(cc) == v1alpha1.DataFenced && compute.Claimed(s.replacement) {
+		want := c.Power()
+		switch {
+		case cc == r.current && s.halts(cc):
+			want.PowerState = v1alpha1.PowerStopped
+		case s.committed() && compute.Role(cc) == v1alpha1.DataFenced && compute.Claimed(s.replacement):
 			continue // A restart would end the fence, and the guest would serve outdated data.
+		case cc == r.replacement && compute.Role(cc) == v1alpha1.DataFenced && !inEffect(r.replacementEntry):
+			continue // The same applies while the old guest is released.
 		}
-		if editable(cc) && cc.Spec.Power() != c.Power() {
-			r.acts = append(r.acts, Action{Do: SetPower, Contract: s.name, Name: cc.Name, UID: cc.UID, Power: c.Power(), Confirm: true})
+		if editable(cc) && cc.Spec.Power() != want {
+			r.acts = append(r.acts, Action{Do: SetPower, Contract: s.name, Name: cc.Name, UID: cc.UID, Power: want, Confirm: true})
 		}
 	}
 	if editable(r.current) && !s.committed() && !compute.AwaitsRestore(r.current) {
 		r.power = powerCondition(c, r.current)
 	}
+}
+
+// halts reports whether the host must stop the old guest of a rollback, which has failed to stop its processes.
+func (s step) halts(old *v1alpha1.ComputeContract) bool {
+	if !s.moves() || compute.Role(old) != v1alpha1.DataFenced {
+		return false
+	}
+	return compute.Data(old).FinalBackupFailed && (compute.StoppedOrStopping(old) || !compute.FenceConfirmed(old))
 }
 
 // powerCondition returns the state of a contract's power request, or nil if the contract never had
@@ -59,7 +73,7 @@ func (r result) powerProblem() *metav1.Condition {
 }
 
 var powerReasons = []string{
-	v1alpha1.ReasonPowerPending, v1alpha1.ReasonPowerUnsupported, v1alpha1.ReasonUserDataRuns,
+	v1alpha1.ReasonPowerPending, v1alpha1.ReasonPowerUnsupported, v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonBackingUp,
 	v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended,
 }
 

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/util/compute"
@@ -20,6 +21,10 @@ func (s step) exchanged() step {
 	case !inEffect(s.entry) || !inEffect(s.replacementEntry):
 	case s.want != wantRequested || !s.lookedUp || s.paused:
 	case s.moves() && s.moveCompletes(), !s.moves() && s.replacementCompletes():
+		return s.swapped()
+	case s.moves() && s.endsFirst():
+		// If an earlier successor never worked, an abort still returns to the last guest that did.
+		s.data.Previous = cmp.Or(s.data.Previous, compute.AsPrevious(s.current, s.Deployment.contract(s.name)))
 		return s.swapped()
 	}
 	return s
@@ -76,8 +81,7 @@ func (s step) matches(r *v1alpha1.ContractRequest, cc *v1alpha1.ComputeContract)
 // replace decides what to do with the contract's replacement. It runs after the decision about the
 // current ComputeContract.
 func (s step) replace(r *result) {
-	c := s.Deployment.contract(s.name)
-	r.replaced = r.stale && s.runnable() && c.Replace == v1alpha1.ReplaceOnChange
+	r.replaced = s.replacesOnChange(r)
 	switch {
 	case s.replacementEntry == nil:
 		s.next(r)
@@ -86,6 +90,16 @@ func (s step) replace(r *result) {
 	default:
 		s.followReplacement(r)
 	}
+}
+
+// stale reports whether the contract has changed in a way that only a new guest can apply.
+func (s step) stale(cc *v1alpha1.ComputeContract) bool {
+	c := s.Deployment.contract(s.name)
+	return c != nil && (!upToDate(s.Deployment, c, cc) || s.needsRollback(cc))
+}
+
+func (s step) replacesOnChange(r *result) bool {
+	return r.stale && s.runnable() && s.Deployment.contract(s.name).Replace == v1alpha1.ReplaceOnChange
 }
 
 // followReplacement creates, keeps or retires a replacement that is not part of a move.

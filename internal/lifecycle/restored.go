@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/origin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -23,7 +24,7 @@ const messageRecordHidden = "the account has a guest or a finished job for a rec
 // run before the contract's guest is requested. The result is nil if no checks are required.
 func checkAnnotations(d *Deployment, contract string) map[string]string {
 	restored, private := origin.Restored(d), d.Spec.Record == nil
-	byAccident := private && d.Annotations[origin.AnnotationNoDefaultRepo] != ""
+	byAccident := private && annotation.Enabled(d.Annotations[origin.AnnotationNoDefaultRepo])
 	// Check for earlier runs of the contract only if the spec has never been edited. If a user
 	// stages a finished contract and requests it again, the user wants a second run.
 	initial := d.Generation == 1
@@ -68,7 +69,7 @@ func hiddenRecordRemedy(d *Deployment) string {
 		return ""
 	}
 	object := strings.ToLower(d.Kind) + "/" + d.Name
-	if d.Annotations[origin.AnnotationNoDefaultRepo] == "" {
+	if !annotation.Enabled(d.Annotations[origin.AnnotationNoDefaultRepo]) {
 		return fmt.Sprintf("a guest was requested for a record with the name of this private deployment. "+
 			"Find its award with `kubectl infra orphans`, and run `kubectl infra adopt %s CONTRACT --award AWARD --force`", object)
 	}

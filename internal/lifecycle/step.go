@@ -264,9 +264,8 @@ func (s step) existing(cc *v1alpha1.ComputeContract) result {
 		r.requeue = s.Deployment.replaces(s.name)
 		return r
 	}
-	c := s.Deployment.contract(s.name)
 	r.requeue, r.acts = !s.unreachableDeadline().IsZero(), s.requestProbe(cc)
-	r.stale = c != nil && (!upToDate(s.Deployment, c, cc) || s.needsRollback(cc))
+	r.stale = s.stale(cc)
 	if s.want == wantReleased && !cc.Spec.Release {
 		// Set Confirm, because a user may have requested the contract again since the deployment
 		// was read. A deployment that has ended needs no confirmation, because its end cannot be

@@ -102,7 +102,14 @@ func (g *guest) announcedEnd() *Problem {
 	return p
 }
 
-func (g *guest) inDowntime() bool { return compute.Role(g.current) == v1alpha1.DataFenced }
+func (g *guest) inDowntime() bool {
+	return compute.Role(g.current) == v1alpha1.DataFenced || g.endedFirst()
+}
+
+// endedFirst reports whether a move has ended the old guest, and the new one does not work yet.
+func (g *guest) endedFirst() bool {
+	return slices.ContainsFunc(g.deployment.Status.Data, func(d v1alpha1.ContractDataStatus) bool { return d.Contract == g.Contract && d.Previous != nil })
+}
 
 // stuckReplacement returns a problem if the contract's guest cannot be moved or replaced.
 func (g *guest) stuckReplacement() *Problem {
@@ -135,6 +142,8 @@ func (g *guest) replacementObstacle() string {
 		return g.status.Message
 	case len(faults) > 0:
 		return "the new guest has a problem: " + faults[0].Message
+	case g.endedFirst() && len(g.ofContract(g.current, g.now)) > 0:
+		return move.Message
 	case g.deployment.PhaseOf(g.Contract) == v1alpha1.ContractPhaseDeployed && g.findsNoHost(g.replacement):
 		return cmp.Or(move.Message, g.status.Message, "no host has started the new guest")
 	}

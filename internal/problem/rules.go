@@ -60,8 +60,12 @@ var (
 		{condition: v1alpha1.ConditionHealthy, status: isFalse, severity: Critical, remedy: "Log in and repair the service", command: "ssh NAME"},
 		{condition: v1alpha1.ConditionRoutesOpen, status: isFalse, severity: Critical,
 			remedy: "Correct the route's port, or log in and start the service", command: "ssh NAME"},
+		{condition: v1alpha1.ConditionPortsReturned, status: isFalse, reason: v1alpha1.ReasonPortsMissing, after: time.Minute, severity: Critical,
+			remedy: "Log in and start the service, and make the user data start it too", command: "ssh NAME"},
 	}
 	dataRules = []rule{
+		{condition: v1alpha1.ConditionRestored, status: isFalse, reason: v1alpha1.ReasonPrepareFailed, severity: Critical,
+			remedy: "Read the log, and then request a new guest with a corrected data.prepare", command: "logs NAME"},
 		{condition: v1alpha1.ConditionRestored, status: isFalse, harmless: harmlessDataReasons, severity: Critical,
 			remedy: "Remove the cause, and the restore is retried. List the backups", command: "backups NAME"},
 		{condition: v1alpha1.ConditionBackedUp, harmless: harmlessDataReasons, severity: Warning,
@@ -70,7 +74,7 @@ var (
 	contractRules = []rule{
 		{condition: v1alpha1.ConditionRecordsWritable, status: isFalse, severity: Warning, remedy: "Check the account's login, PDS and rate limit"},
 		{condition: v1alpha1.ConditionPowerApplied, status: isFalse, reason: v1alpha1.ReasonPowerUnsupported, severity: Warning, remedy: "Ask the host to upgrade"},
-		{condition: v1alpha1.ConditionPowerApplied, status: isFalse, harmless: []string{v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonSuspended}, after: patience,
+		{condition: v1alpha1.ConditionPowerApplied, status: isFalse, harmless: []string{v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonSuspended, v1alpha1.ReasonBackingUp}, after: patience,
 			severity: Critical, remedy: "Ask the host why the guest does not start or stop"},
 		{condition: v1alpha1.ConditionReceiptCurrent, status: isFalse, severity: Warning, remedy: "Ask the host why the guest's address or host key has changed"},
 		{condition: v1alpha1.ConditionPeersCurrent, status: isFalse, after: patience, severity: Warning,

@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,16 +15,21 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // This file connects the backup controller to the simulation. The repository is real, and its storage
 // is in memory. A guest's data is one file with numbered rows.
 
-var backupPasswords = []string{"password"}
+var (
+	backupPasswords = []string{"password"}
+	errFence        = errors.New("a process did not stop")
+)
 
 // reconciledKey is the context key for the name of the ComputeContract that is being reconciled.
 type reconciledKey struct{}
@@ -226,9 +232,28 @@ func (s *guestSession) Configured(ctx context.Context) (configured bool, err err
 	return configured, err
 }
 
+func (s *guestSession) Prepare(ctx context.Context, _ string) (guest.Preparation, error) {
+	return guest.Preparation{State: guest.Prepared}, s.call(ctx, "prepare", func(g *disk) error {
+		if compute.Adopted(s.cc) {
+			s.violate("D8: data.prepare runs in the adopted %s", g)
+		}
+		g.prepared = true
+		return nil
+	})
+}
+
+func (*guestSession) Ports(context.Context) (guest.Ports, error) { return guest.Ports{}, nil }
+
+func (*guestSession) Require(context.Context, string) error { return nil }
+
 func (s *guestSession) Backup(ctx context.Context, store transfer.Store, o transfer.BackupOptions) (result transfer.BackupResult, err error) {
 	err = s.call(ctx, "back up", func(g *disk) error {
-		if o.Fence {
+		switch {
+		case g.hookFails && g.fenceID == "":
+			return transfer.ErrHookFailed
+		case o.Fence && g.fenceFails:
+			return errFence
+		case o.Fence:
 			s.fence(g)
 		}
 		text, err := json.Marshal(g.rows)
@@ -251,6 +276,9 @@ func (s *guestSession) Restore(ctx context.Context, source transfer.Source, o tr
 		if g.userData != "" {
 			s.checkRestore(g)
 			return transfer.ErrConfigured
+		}
+		if s.cc.Spec.Prepare != "" && !g.prepared {
+			s.violate("D8: %s receives data before data.prepare has run", g)
 		}
 		rows, err := readRows(ctx, source, o.Tree)
 		if err == nil {
@@ -285,6 +313,9 @@ func (s *guestSession) fence(g *disk) {
 
 func (s *guestSession) Fence(ctx context.Context, _ []string) (id string, err error) {
 	err = s.call(ctx, "fence", func(g *disk) error {
+		if g.fenceFails {
+			return errFence
+		}
 		s.fence(g)
 		id = g.fenceID
 		return nil
@@ -306,6 +337,7 @@ func (s *guestSession) Unfence(ctx context.Context) error {
 			s.note("  %s continues", g)
 		}
 		g.fenceID = ""
+		s.checkExclusive(g)
 		return nil
 	})
 }

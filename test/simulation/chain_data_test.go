@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -354,6 +355,12 @@ func followMessages(c *chain) {
 			_ = s.setPower(dataInfra, socialweb.PowerRunning, "")
 		case reason(v1alpha1.ConditionRestored) == v1alpha1.ReasonBackupNotFound && declared.Data.From != "":
 			_ = s.editData("removes data.from", func(c *socialweb.Contract) { c.Data.From = "" })
+		case strings.Contains(conditionOf(v.Status.Conditions, v1alpha1.ConditionMoving).Message, " --force`"):
+			s.steer(v1alpha1.AnnotationForceMove)
+		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonMoveFailed && len(v.Status.Data) > 0 && v.Status.Data[0].Previous != nil && len(v.Status.Replacements) == 0:
+			_ = s.editData("returns to the previous guest", func(spec *socialweb.Contract) {
+				spec.Data.From, spec.Data.RestoreToken = v.Status.Data[0].Previous.Backup, strconv.Itoa(c.tick())
+			})
 		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonMoveFailed && old != nil && old.Spec.DataRole == v1alpha1.DataFenced,
 			next != nil && next.dead && s.current(v.Status.Replacements).Spec.DataRole == v1alpha1.DataActive:
 			s.abortMove()
@@ -372,6 +379,9 @@ func followMessages(c *chain) {
 // everything.
 func (c *chain) recoverData() {
 	c.data.failUserData = false
+	for _, g := range c.disks {
+		g.hookFails, g.fenceFails = false, false
+	}
 	c.followRecovery(2 * day)
 	for range 4 {
 		followMessages(c)

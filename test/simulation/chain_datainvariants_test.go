@@ -27,13 +27,18 @@ import (
 //	D6 After the faults have ended and a user has followed the messages, one guest serves, has a
 //	   current backup, and no move is in progress.
 //	D7 Without an instruction, a reachable guest ends only after its successor has been configured.
+//	D8 A new guest runs data.prepare before it receives data, and an adopted guest never runs it.
+//	D9 Two guests never serve at once. A reboot or a lost store can defeat a fence, so only the scenarios
+//	   without those faults check this.
 type dataOracle struct {
 	storage *teststorage.Memory
 	// storageDown makes every operation fail, and wrongStorage shows the controllers an empty location.
 	storageDown, wrongStorage bool
 	// failUserData makes the user data of the next guest fail.
 	failUserData bool
-	repository   *repository.Repository
+	// exclusive enables D9.
+	exclusive  bool
+	repository *repository.Repository
 	// newest is the newest backup, rows is its content, and owner is the guest that it was taken from.
 	newest repository.Snapshot
 	rows   []int
@@ -53,7 +58,10 @@ type dataFacts struct {
 	rows    []int
 	fenceID string
 	// A killed guest serves again after a reboot. A dead guest never answers again.
-	killed, dead, userDataFails bool
+	killed, dead, userDataFails     bool
+	hookFails, fenceFails, prepared bool
+	// stopsFirst is true if a user has allowed a move to end this guest first.
+	stopsFirst bool
 	// claimed is true once the guest has added a backup.
 	claimed bool
 	// mayDiscard is true if a user has told this guest to continue with its own data. The field aborted
@@ -208,7 +216,18 @@ func (c *chain) dataDelivered(g *disk) {
 	if !g.claimed {
 		c.violate("D2: %s receives its user data without a claim", g)
 	}
+	c.checkExclusive(g)
 	g.userDataFails, c.data.failUserData = c.data.failUserData, false
+}
+
+// checkExclusive checks D9 when a guest starts to serve. A guest that does not answer SSH may still serve.
+func (c *chain) checkExclusive(g *disk) {
+	for _, other := range c.running() {
+		mayServe := c.hasData(other) && !other.stopped && other.fenceID == ""
+		if c.data.exclusive && other != g && mayServe {
+			c.violate("D9: %s serves beside %s", g, other)
+		}
+	}
 }
 
 // checkRoleChange checks that a move does not advance after a status write has shown a hold.
@@ -235,7 +254,7 @@ func (s *site) checkPruning(cc *contract, file string) {
 // mayEndWithData reports whether D7 permits deleting a guest.
 func (c *chain) mayEndWithData(g *disk) bool {
 	successor := c.data.owner
-	return c.hasData(g) && (g.unreachable || g.aborted || successor != g && successor.userData != "")
+	return c.hasData(g) && (g.unreachable || g.aborted || g.stopsFirst || successor != g && successor.userData != "")
 }
 
 // checkDataServed checks D6.

@@ -85,6 +85,9 @@ func showAgreement(s Streams, a *client.Agreement) error {
 		{"Image:", or(quoted(c.Image), none)},
 		{"User data:", or(quoted(c.UserData), none)},
 	}...)
+	if script := c.Data.Script(); script != "" {
+		rows = append(rows, []string{"Prepare:", quote(script)})
+	}
 	if a.Backup != nil {
 		now, was := dataRows(c.Data), dataRows(a.ApprovedData)
 		for i, row := range now {
@@ -99,16 +102,22 @@ func showAgreement(s Streams, a *client.Agreement) error {
 
 // dataRows returns one row for each field of a contract's data.
 func dataRows(d *v1alpha1.ContractData) [][]string {
-	var paths []string
+	var paths, excluded []string
 	from := "the newest backup"
 	if d != nil {
 		for _, path := range d.Paths {
 			paths = append(paths, quote(path))
 		}
-		from = cmp.Or(d.From, from)
+		for _, pattern := range d.Exclude {
+			excluded = append(excluded, quote(pattern))
+		}
+		if from = cmp.Or(d.From, from); d.RestoreToken != "" {
+			from += " with the token " + quote(d.RestoreToken)
+		}
 	}
 	return [][]string{
 		{"Data paths:", cmp.Or(strings.Join(paths, ", "), none)},
+		{"Excluded:", cmp.Or(strings.Join(excluded, ", "), none)},
 		{"Restore from:", from},
 		{"Back up every:", units.FormatDuration(d.Every())},
 		{"Days to keep:", strconv.Itoa(d.Days())},

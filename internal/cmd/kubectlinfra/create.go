@@ -18,13 +18,13 @@ import (
 type createOptions struct {
 	guestFlags
 	Streams
-	ports, data  []string
-	checks       []string
-	from         string
-	public, wait bool
-	ttl          time.Duration
-	dryRun       dryRunMode
-	output       string
+	ports, data   []string
+	checks        []string
+	from, prepare string
+	public, wait  bool
+	ttl           time.Duration
+	dryRun        dryRunMode
+	output        string
 }
 
 // newCreate returns `kubectl infra create`.
@@ -42,7 +42,7 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 			"and keeps running. --from does not copy checks.\n\n" +
 			"If you press Ctrl-C or --timeout expires, the Infra stays and the request continues.",
 		Example: "  kubectl infra create dev\n  kubectl infra create web --cpu 2 --memory 4Gi --port 80 --port admin=8080 --user-data setup.sh\n" +
-			"  kubectl infra create db --data /srv/db\n  kubectl infra create copy --from db@latest\n" +
+			"  kubectl infra create db --data /var/lib/postgresql --prepare install.sh --check 5432\n  kubectl infra create copy --from db@latest\n" +
 			"  kubectl infra create app --user-data setup.sh --check 8080/healthz --check 'pg_isready -q'\n" +
 			"  kubectl infra create web --dry-run -o yaml > web.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -58,6 +58,7 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 	o.addFlags(flags, "How long to wait until the guest is ready.")
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, "TCP port of the guest to expose, such as 80 or http=8080. The host chooses the public port. You can repeat the flag.")
 	flags.StringArrayVar(&o.data, "data", nil, "Directory of the guest to back up, such as /var/lib/postgresql. You can repeat the flag.")
+	flags.StringVar(&o.prepare, "prepare", "", "File with a script that installs packages in each new guest, before the data arrives. It requires --data.")
 	flags.StringVar(&o.from, "from", "", `Start with the data of a backup: NAME[/CONTRACT]@ID, where ID can be "latest". --data defaults to the paths of that guest.`)
 	flags.StringArrayVar(&o.checks, "check", nil, "Check that must pass for the guest to be ready: a TCP port (8080), a port and an HTTP path (8080/healthz), "+
 		"or a shell command that runs as root. You can repeat the flag.")
@@ -113,12 +114,20 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 	if o.public && guest.UserData != "" {
 		fmt.Fprintf(o.Err, "Warning: with --public, anyone can read the user data from %s; if it contains a secret, omit --public\n", o.userData)
 	}
-	from, err := o.source(cmd.Context(), f)
-	if err != nil {
-		return nil, fmt.Errorf("--from: %w", err)
+	return o.withData(cmd.Context(), f, &client.LastingOptions{GuestOptions: guest, Name: args[0], Ports: ports, Checks: checks, Public: o.public, TTL: o.ttl})
+}
+
+// withData adds the flags about data, and returns the deployment.
+func (o *createOptions) withData(ctx context.Context, f *factory, lasting *client.LastingOptions) (_ *client.Deployment, err error) {
+	lasting.DataPaths = o.data
+	if lasting.Prepare, err = readScript("--prepare", o.prepare, "a script"); err != nil {
+		return nil, err
 	}
-	lasting := &client.LastingOptions{
-		GuestOptions: guest, Name: args[0], Ports: ports, Checks: checks, Public: o.public, TTL: o.ttl, DataPaths: o.data, From: from,
+	if o.prepare != "" && !strings.HasPrefix(strings.TrimPrefix(lasting.Prepare, "\ufeff"), "#!") {
+		return nil, fmt.Errorf("--prepare %q is not a script: make #!/bin/sh its first line", o.prepare)
+	}
+	if lasting.From, err = o.source(ctx, f); err != nil {
+		return nil, fmt.Errorf("--from: %w", err)
 	}
 	for _, warning := range lasting.DataWarnings() {
 		fmt.Fprintln(o.Err, "Warning: "+warning)
@@ -161,12 +170,9 @@ func (o *createOptions) awaitData(ctx context.Context, f *factory, c *client.Cli
 	case o.from == "":
 		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups, so the guest has the data of backup %s; "+
 			"to start empty, run kubectl infra restore %s --from none", client.ShortID(id), d.Name))
-	case from.None:
-		return fmt.Errorf("an earlier guest with this name has already used --from none, so this guest has the data of backup %s: "+
-			"choose another name", client.ShortID(id))
-	case !strings.HasPrefix(id, from.ID):
+	case from.None || !strings.HasPrefix(id, from.ID):
 		return fmt.Errorf("an earlier guest with this name has already used this --from, so this guest has the data of backup %s instead: "+
-			"run kubectl infra restore %s --from %s", client.ShortID(id), d.Name, o.from)
+			"upgrade the server, or choose another name", client.ShortID(id))
 	}
 	return err
 }
@@ -257,6 +263,9 @@ func (o *createOptions) printAccess(d *client.Deployment, args string) {
 	}
 	if c := d.Declared(client.GuestContract); c != nil && c.Data != nil {
 		fmt.Fprintf(o.Out, "Only %s is backed up.\n", strings.Join(c.Data.Paths, ", "))
+		if len(d.Spec.Checks) == 0 {
+			fmt.Fprintln(o.hints(), "Add a check (--check, or spec.checks), so that a move keeps the old guest until the service works in the new one.")
+		}
 	}
 	if o.ttl != 0 {
 		fmt.Fprintf(o.Out, "The guest and its disk are deleted after %s.\n", units.FormatDuration(o.ttl))

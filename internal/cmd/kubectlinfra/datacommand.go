@@ -16,6 +16,7 @@ import (
 type dataCommand struct {
 	Streams
 	yes, wait, quiet     bool
+	stopFirst, force     bool
 	output, fieldManager string
 	timeout              time.Duration
 	dryRun               dryRunMode
@@ -56,6 +57,12 @@ func (m *dataCommand) complete(cmd *cobra.Command, f *factory, run dataOperation
 			fmt.Fprintln(m.Err, consequences)
 			return m.askToContinue(cmd.Context(), "nothing was changed")
 		}
+		if o.StopFirst, o.Force = m.stopFirst, m.force; !m.yes && isTerminal(m.In) {
+			o.Ask = func(consequences string) bool {
+				p.show("")
+				return o.Confirm(cmd.Context(), consequences) == nil
+			}
+		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), m.timeout)
 		defer cancel()
 		if err = run(ctx, c, g, o); err != nil && cmd.Context().Err() != nil {
@@ -73,6 +80,14 @@ func (m *dataCommand) complete(cmd *cobra.Command, f *factory, run dataOperation
 	completeFlag(cmd, "output", oneOf("json", "name", "yaml"))
 	m.dryRun.addFlagWithOptionalValue(cmd)
 	return cmd
+}
+
+// addMoveFlags adds the flags of the commands that replace a guest.
+func (m *dataCommand) addMoveFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&m.stopFirst, "stop-first", false, "End the old guest after its final backup, before the new one starts. "+
+		"Use this if the host has no room for both. The downtime is longer, and another tenant can take the slot.")
+	cmd.Flags().BoolVar(&m.force, "force", false, "Continue a restore or an abort although the other guest may still serve, "+
+		"or has writes that neither a backup nor a kept disk contains.")
 }
 
 // dataOptions returns options that print warnings and progress to standard error.

@@ -62,18 +62,11 @@ func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (client.Gu
 	if guest.Bidders, err = f.clusterIdentities().ResolveAccounts(cmd.Context(), o.bidders); err != nil {
 		return guest, fmt.Errorf("--bidder %w", err)
 	}
-	if o.userData != "" {
-		data, err := os.ReadFile(o.userData)
-		if err != nil {
-			return guest, fmt.Errorf("--user-data: %w: specify a readable file", err)
-		}
-		if !utf8.Valid(data) {
-			return guest, fmt.Errorf("--user-data %q is not UTF-8 text: specify a cloud-config or a script", o.userData)
-		}
-		if len(data) == 0 {
-			fmt.Fprintf(s.Err, "Warning: --user-data %q is empty, so the guest gets no user data; specify a cloud-config or a script, or omit the flag\n", o.userData)
-		}
-		guest.UserData = string(data)
+	if guest.UserData, err = readScript("--user-data", o.userData, "a cloud-config or a script"); err != nil {
+		return guest, err
+	}
+	if o.userData != "" && guest.UserData == "" {
+		fmt.Fprintf(s.Err, "Warning: --user-data %q is empty, so the guest gets no user data; specify a cloud-config or a script, or omit the flag\n", o.userData)
 	}
 	given := func(flag string, value *resource.QuantityValue) *resource.Quantity {
 		if !cmd.Flags().Changed(flag) {
@@ -83,6 +76,21 @@ func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (client.Gu
 	}
 	guest.Resources = v1alpha1.ComputeResources{CPU: given("cpu", &o.cpu), Memory: given("memory", &o.memory), Storage: given("storage", &o.storage)}
 	return guest, nil
+}
+
+// readScript returns the text of the file that a flag names, or "" without a name.
+func readScript(flag, name, expected string) (string, error) {
+	if name == "" {
+		return "", nil
+	}
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: specify a readable file", flag, err)
+	}
+	if !utf8.Valid(data) {
+		return "", fmt.Errorf("%s %q is not UTF-8 text: specify %s", flag, name, expected)
+	}
+	return string(data), nil
 }
 
 // await reports the progress until the guest is ready, and returns the deployment.

@@ -207,6 +207,9 @@ func backupCell(now time.Time, b *client.BackupSummary) string {
 	if b.Time != nil {
 		cell = agoCell(now, b.Time.Time)
 	}
+	if b.Inconsistent && b.Reason == "" {
+		return cell + " (inconsistent)"
+	}
 	if b.Reason != "" {
 		cell += " (" + b.Reason + ")"
 	}

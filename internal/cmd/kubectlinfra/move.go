@@ -13,16 +13,20 @@ import (
 func newMove(f *factory, s Streams) *cobra.Command {
 	m, to, abort := &dataCommand{Streams: s}, "", false
 	cmd := &cobra.Command{
-		Use:        "move (NAME | TYPE/NAME) [CONTRACT] (--to HOST | --abort)",
+		Use:        "move (NAME | TYPE/NAME) [CONTRACT] (--to HOST | --stop-first | --abort)",
 		SuggestFor: []string{"migrate"},
 		Short:      "Move a guest and its data to another host",
 		Long: "Replace a guest with a new guest at another host. The command makes that host the contract's only bidder, and requires " +
 			"replace: OnChange. Only the directories in data.paths are moved. The user data runs again, and the addresses change.\n\n" +
+			"Without --to, the flags --stop-first and --force apply to the move, restore or resize that is in progress.\n\n" +
 			"--abort cancels a move, a restore or a resize that is not complete. The old guest continues, the contract's edit is reverted, " +
 			"and everything that was written in the new guest is lost.",
 		Example: "  kubectl infra move db --to bob.example.com\n  kubectl infra move db --abort",
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
-			if abort == (to != "") {
+			switch steers := m.stopFirst || m.force; {
+			case abort && m.stopFirst:
+				return usage(cmd, "--stop-first cannot be combined with --abort")
+			case abort && to != "", !abort && to == "" && !steers:
 				return usage(cmd, "specify either --to HOST or --abort; `kubectl infra offers` lists hosts")
 			}
 			return nil
@@ -30,6 +34,7 @@ func newMove(f *factory, s Streams) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&to, "to", "", "Account (handle or DID) of the new host.")
 	cmd.Flags().BoolVar(&abort, "abort", false, "Cancel the move, and continue the old guest.")
+	m.addMoveFlags(cmd)
 	completeFlag(cmd, "to", f.completeHosts)
 	return m.complete(cmd, f, func(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions) error {
 		if abort {
@@ -38,6 +43,13 @@ func newMove(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			return m.printResult(result, g.Contract, "move aborted", "abort requested")
+		}
+		if to == "" {
+			result, err := c.ContinueMove(ctx, g, o)
+			if err != nil {
+				return err
+			}
+			return m.printResult(result, g.Contract, "moved", "move requested")
 		}
 		dids, err := f.clusterIdentities().ResolveAccounts(ctx, []string{to})
 		if err != nil {

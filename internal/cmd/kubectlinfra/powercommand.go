@@ -16,9 +16,18 @@ import (
 
 // newPower returns the command for a verb that changes the power state of guests.
 func newPower(f *factory, s Streams, v verb) *cobra.Command {
-	block, timeout := true, 10*time.Minute
+	block, skipBackup, timeout := true, false, 10*time.Minute
+	follow := func(ctx context.Context, c *client.Client, computeContract string, contract *v1alpha1.Contract) error {
+		if skipBackup {
+			if err := c.SkipStopBackup(ctx, computeContract); err != nil || !block {
+				return err
+			}
+		}
+		warn := func(message string) { fmt.Fprintf(s.Err, "Warning: contract %s: %s\n", contract.Name, message) }
+		return c.AwaitPower(ctx, computeContract, contract.Power(), warn)
+	}
 	m := &contractCommand{verb: v, Streams: s, await: func(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
-		if !block {
+		if !block && !skipBackup {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -35,8 +44,7 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed; to get a guest, run kubectl infra request %s %[1]s; "+
 					"to bring an ended guest back, run kubectl infra undelete %[2]s %[1]s\n", contract.Name, d.Arg())
 			default:
-				warn := func(message string) { fmt.Fprintf(s.Err, "Warning: contract %s: %s\n", contract.Name, message) }
-				if err := c.AwaitPower(ctx, d.Status.Requests[request].ComputeContract, contract.Power(), warn); err != nil {
+				if err := follow(ctx, c, d.Status.Requests[request].ComputeContract, contract); err != nil {
 					errs = append(errs, fmt.Errorf("the change is saved for all selected contracts, but contract %s was not %s: %w", contract.Name, v.done, cmp.Or(ended, err)))
 				}
 			}
@@ -48,5 +56,9 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 		"addresses and stays rented. If a guest does not shut down in time, its host cuts the power, and stop prints a warning."
 	cmd.Flags().BoolVar(&block, "wait", block, "Wait until the host has applied the change.")
 	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "The length of time to wait before giving up.")
+	if cmd.Name() == "stop" {
+		cmd.Long += " A guest with data is backed up first."
+		cmd.Flags().BoolVar(&skipBackup, "skip-backup", false, "Stop a guest with data without backing it up first.")
+	}
 	return cmd
 }

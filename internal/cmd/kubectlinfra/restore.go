@@ -16,7 +16,7 @@ func newRestore(f *factory, s Streams) *cobra.Command {
 		SuggestFor: []string{"rollback"},
 		Short:      "Replace a guest with one that has the data of a backup",
 		Long: "Replace a guest with a new guest that has the data of a backup. The command sets data.from in the contract, and requires " +
-			"replace: OnChange. The old guest first takes a final backup, so you can undo the restore. Files outside data.paths are not kept. " +
+			"replace: OnChange. The old guest first attempts a final backup, so that you can undo the restore. Files outside data.paths are not kept. " +
 			"To cancel the restore, run `kubectl infra move --abort`.",
 		Example: "  kubectl infra restore db --from 4f2a9c1e\n  kubectl infra restore staging --from db@latest",
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
@@ -27,6 +27,7 @@ func newRestore(f *factory, s Streams) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&from, "from", "", `The backup's ID, or "latest". Use NAME[/CONTRACT]@ID for the backup of another guest, or "none" to start empty.`)
+	m.addMoveFlags(cmd)
 	completeFlag(cmd, "from", f.completeBackups)
 	return m.complete(cmd, f, func(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions) error {
 		result, err := c.Restore(ctx, g, from, o)

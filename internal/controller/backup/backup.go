@@ -13,6 +13,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -67,9 +69,38 @@ func (p *pass) backUp(ctx context.Context) (err error) {
 	s, err := p.backUpAndContinue(ctx)
 	switch {
 	case err == nil:
-		p.answer(s.ID.String(), "")
+		flaw := p.flaw(s)
+		p.answer(s.ID.String(), flaw)
+		p.memory.retryOwed = flaw != "" && p.task == taskScheduledBackup && !p.memory.retryOwed
 	case isFailure(err) && ctx.Err() == nil:
 		p.answer("", explain(p.c, err, v1alpha1.ReasonBackupFailed).message)
+	}
+	return err
+}
+
+// flaw explains why the backup that was just stored may not restore the service. It is empty for a good backup.
+func (p *pass) flaw(s repository.Snapshot) string {
+	unwanted := s.Inconsistent && p.c.Spec.Data.MaxPause() > 0
+	reported := compute.DataFailure(p.c.Status.Conditions, v1alpha1.ConditionBackedUp)
+	if reported == nil {
+		return ""
+	}
+	if unwanted || len(p.data().MissingPaths) > 0 || reported.Reason == v1alpha1.ReasonLinkOutsidePaths {
+		return fmt.Sprintf("%s (backup %.8s was stored anyway)", reported.Message, s.ID.String())
+	}
+	return ""
+}
+
+// backUpBeforeStop takes an ordinary backup, because a fence would keep the services from shutting down
+// cleanly. It has the time limits of a release.
+func (p *pass) backUpBeforeStop(ctx context.Context) error {
+	if p.memory.progressAt.IsZero() {
+		p.memory.progressAt = p.began
+	}
+	err := p.backUp(ctx)
+	failed := isFailure(err) && ctx.Err() == nil
+	if err == nil || failed && p.givesUp(err) {
+		p.data().StopGeneration = p.c.Generation
 	}
 	return err
 }
@@ -102,7 +133,7 @@ func (p *pass) backUpAndContinue(ctx context.Context) (s repository.Snapshot, er
 	var result transfer.BackupResult
 	if err == nil {
 		kind := repository.Scheduled
-		if manualToken(p.c) != "" || claimToken(p.c) != "" {
+		if manualToken(p.c) != "" || claimToken(p.c) != "" || p.task == taskBackupBeforeStop {
 			kind = repository.Manual
 		}
 		s, result, err = p.transfer(ctx, kind, generation)
@@ -135,7 +166,8 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	}
 	defer p.closeWriter(ctx, w)
 	options := transfer.BackupOptions{
-		Paths: spec.Paths, MaxSize: spec.SizeLimit(), MaxPause: spec.MaxPause(), Fence: kind == repository.Final, Progress: p.progress(ctx, v1alpha1.OperationBackup),
+		Paths: spec.Paths, Exclude: spec.Exclude, MaxSize: spec.SizeLimit(), MaxPause: spec.MaxPause(), Fence: kind == repository.Final,
+		Progress: p.progress(ctx, v1alpha1.OperationBackup),
 	}
 	var dropped []string
 	options.Required, dropped = p.requiredPaths()
@@ -166,7 +198,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		}
 		// A new repository records a spent value too, so that the value cannot replace this guest.
 		if len(p.snapshots) == 0 && spec.From != "" && (spec.From == v1alpha1.FromNone || p.newFrom() == "") {
-			s.AppliedFrom = []string{spec.From}
+			s.AppliedFrom = restoreKeys(spec)
 		}
 		if err := p.confirm(ctx); err != nil {
 			return s, result, err
@@ -176,6 +208,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		return s, result, err
 	}
 	p.added(s)
+	p.data().MissingPaths, p.data().HasHook = result.Missing, result.HasHook
 	if request := p.c.Spec.Backup.Request; request != "" {
 		p.data().ObservedRequest = request
 	}
@@ -183,7 +216,18 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		p.checkFrom(ctx)
 	}
 	p.reportBackup(s, result)
+	p.reportIgnoredExclude(ctx)
 	return s, result, nil
+}
+
+// reportIgnoredExclude reports that a good backup also contains the excluded files, because the agent is too old.
+func (p *pass) reportIgnoredExclude(ctx context.Context) {
+	if len(p.c.Spec.Data.Exclude) == 0 || compute.Reason(p.c, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonBackedUp {
+		return
+	}
+	if err := p.guest.Require(ctx, guest.CapabilityExclude); errors.Is(err, client.ErrAgentTooOld) {
+		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonAgentTooOld, "backups continue, but ignore data.exclude: "+err.Error())
+	}
 }
 
 // requiredPaths returns the paths without which a backup fails, and the paths of the newest backup that
@@ -227,16 +271,22 @@ func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult)
 	var reason, message string
 	status := metav1.ConditionFalse
 	switch {
-	case result.Inconsistent != "":
+	case result.Inconsistent != "" && p.c.Spec.Data.MaxPause() > 0:
 		reason, message = v1alpha1.ReasonInconsistent, result.Inconsistent
 	case len(result.Missing) > 0:
 		reason = v1alpha1.ReasonPathMissing
 		message = "the backup lacks " + strings.Join(result.Missing, ", ") + ", which the guest does not have; create the path in the guest, or correct data.paths"
+	case len(result.OutsideLinks) > 0:
+		reason = v1alpha1.ReasonLinkOutsidePaths
+		message = fmt.Sprintf("the backup lacks the data behind the link %.700s; add its target to data.paths, or the link to data.exclude", strings.Join(result.OutsideLinks, ", "))
 	case p.memory.damage != "":
 		reason, message = v1alpha1.ReasonRepositoryDamaged, p.memory.damage
 	default:
 		status, reason = metav1.ConditionTrue, v1alpha1.ReasonBackedUp
 		message = fmt.Sprintf("the newest backup is %.8s from %s", s.ID.String(), timeText(s.Time))
+		if s.Inconsistent {
+			message += "; it is inconsistent, because files changed while it was taken"
+		}
 	}
 	if result.Warning != "" {
 		message += "; " + result.Warning

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -51,7 +52,7 @@ func requested(c *v1alpha1.ComputeContract) bool {
 }
 
 func skipsFinalBackup(c *v1alpha1.ComputeContract) bool {
-	return compute.ReleaseRequested(c) && c.Annotations[v1alpha1.AnnotationSkipFinalBackup] != ""
+	return compute.ReleaseRequested(c) && annotation.Enabled(c.Annotations[v1alpha1.AnnotationSkipFinalBackup])
 }
 
 // userDataWait returns how much longer scheduled backups wait for the user data. A backup of
@@ -104,7 +105,7 @@ type instruction struct {
 
 func instructionOf(c *v1alpha1.ComputeContract) instruction {
 	b := ptr.Deref(c.Spec.Backup, v1alpha1.BackupLocation{})
-	data, _ := json.Marshal([]any{c.Spec.Data, b.Repository, b.SecretRef, b.Predecessor}) //nolint:errchkjson // API types can be encoded
+	data, _ := json.Marshal([]any{c.Spec.Data, b.Repository, b.SecretRef, b.Predecessor, b.Aborted}) //nolint:errchkjson // API types can be encoded
 	return instruction{
 		uid: c.UID, role: c.Spec.DataRole, data: string(data),
 		releasing: compute.ReleaseRequested(c), skips: skipsFinalBackup(c), ended: compute.Ended(c), isPaused: b.Paused, stopped: compute.Stopped(c),
@@ -115,14 +116,14 @@ func instructionOf(c *v1alpha1.ComputeContract) instruction {
 // the repository again, and retries a failed task at once.
 type inputs struct {
 	instruction
-	latest, request, manual, claim, abort string
-	fromApplied, hasGuest, offline        bool
+	latest, request, manual, claim, abort    string
+	fromApplied, hasGuest, offline, stopping bool
 }
 
 func inputsOf(c *v1alpha1.ComputeContract) inputs {
 	b := ptr.Deref(c.Spec.Backup, v1alpha1.BackupLocation{})
 	in := inputs{
-		instruction: instructionOf(c), request: b.Request, hasGuest: compute.HasGuest(c), offline: offline(c) != nil,
+		instruction: instructionOf(c), request: b.Request, hasGuest: compute.HasGuest(c), offline: offline(c) != nil, stopping: c.Spec.PowerState == v1alpha1.PowerStopped,
 		manual: c.Annotations[v1alpha1.AnnotationBackup], claim: c.Annotations[v1alpha1.AnnotationClaimBackups], abort: c.Annotations[v1alpha1.AnnotationAbortMove],
 	}
 	if !compute.OwnsData(c) { // These fields follow the guest's own backups after its claim.

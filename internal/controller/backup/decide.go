@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -16,6 +18,8 @@ const (
 	// maxUrgentDelay limits the backoff while a guest or a release waits, and maxRoutineDelay limits it
 	// for scheduled backups.
 	maxUrgentDelay, maxRoutineDelay = 30 * time.Second, 5 * time.Minute
+	// flawedRetryDelay is the time until an inconsistent or incomplete scheduled backup is repeated.
+	flawedRetryDelay = time.Minute
 	// minMaintenanceInterval limits how often a failed check or prune is repeated.
 	minMaintenanceInterval = time.Hour
 )
@@ -34,8 +38,11 @@ const (
 	taskInspect
 	taskScheduledBackup
 	taskRequestedBackup
+	taskBackupBeforeStop
+	taskComparePorts
 	taskMaintain
 	taskFence
+	taskReadBack
 	taskFinish
 )
 
@@ -58,7 +65,9 @@ type memory struct {
 	failedAt time.Time
 	delay    time.Duration
 
-	backedUpAt, fenceCheckedAt, maintainedAt time.Time
+	backedUpAt, fenceCheckedAt, maintainedAt, portsComparedAt time.Time
+	// retryOwed is true from a scheduled backup that is flawed until the next backup.
+	retryOwed bool
 	// maintenanceOwed is true from the first backup of a day until a check and a prune have succeeded.
 	maintenanceOwed bool
 	// full is true from a backup that did not fit until the next snapshot.
@@ -90,7 +99,11 @@ func decide(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.D
 	if t == taskMaintain { // A prune is the remedy for a full repository, so it ignores the backoff.
 		return t, wait
 	}
-	return t, max(wait, remaining(m.failedAt, m.delay, now))
+	wait = max(wait, remaining(m.failedAt, m.delay, now))
+	if until, due := untilComparison(c, m, now); t == taskScheduledBackup && due && until < wait {
+		return taskComparePorts, until
+	}
+	return t, wait
 }
 
 func nextTask(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.Duration) {
@@ -117,8 +130,19 @@ func nextTask(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time
 		if !m.inspected {
 			return taskInspect, 0
 		}
-	case data.FinalBackup == "":
+	default:
+		return taskOfFencedGuest(c, m, now)
+	}
+	return taskNone, 0
+}
+
+func taskOfFencedGuest(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.Duration) {
+	data := compute.Data(c)
+	switch givenUp := data.FinalBackupFailed && discarded(c); {
+	case data.FinalBackup == "" && !givenUp:
 		return taskFence, 0
+	case c.Spec.Backup.Verify && !data.Verified:
+		return taskReadBack, 0
 	case offline(c) == nil:
 		return taskFence, remaining(m.fenceCheckedAt, fenceCheckInterval, now)
 	}
@@ -139,8 +163,11 @@ func taskOfNewGuest(c *v1alpha1.ComputeContract, m *memory) task {
 
 func taskOfActiveGuest(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.Duration) {
 	online := offline(c) == nil
+	stopWaits := compute.AwaitsStopBackup(c) && compute.Reason(c, v1alpha1.ConditionPowerApplied) == v1alpha1.ReasonBackingUp
 	wait := max(untilBackup(c, m, now), userDataWait(c, now))
 	switch {
+	case stopWaits && !compute.MayBeFenced(c) && claimToken(c) == "":
+		return taskBackupBeforeStop, 0
 	case online && (manualToken(c) != "" || claimToken(c) != "" || requested(c) || compute.MayBeFenced(c)):
 		return taskRequestedBackup, 0
 	case m.maintenanceOwed && remaining(m.maintainedAt, minMaintenanceInterval, now) == 0:
@@ -154,18 +181,38 @@ func taskOfActiveGuest(c *v1alpha1.ComputeContract, m *memory, now time.Time) (t
 }
 
 // completedReasons are the reasons of BackedUp that a completed backup can leave.
-var completedReasons = []string{v1alpha1.ReasonBackedUp, v1alpha1.ReasonInconsistent, v1alpha1.ReasonPathMissing, v1alpha1.ReasonRepositoryDamaged}
+var completedReasons = []string{
+	v1alpha1.ReasonBackedUp, v1alpha1.ReasonInconsistent, v1alpha1.ReasonPathMissing, v1alpha1.ReasonRepositoryDamaged, v1alpha1.ReasonLinkOutsidePaths,
+}
 
 // untilBackup returns the time until the next scheduled backup. After a failure, a backup is due.
 func untilBackup(c *v1alpha1.ComputeContract, m *memory, now time.Time) time.Duration {
 	last := compute.LastBackup(c)
-	if last.IsZero() || m.repairOwed || !slices.Contains(completedReasons, compute.Reason(c, v1alpha1.ConditionBackedUp)) {
+	reason := compute.Reason(c, v1alpha1.ConditionBackedUp)
+	ignoredExclude := reason == v1alpha1.ReasonAgentTooOld && compute.DataFailure(c.Status.Conditions, v1alpha1.ConditionBackedUp) == nil
+	completed := ignoredExclude || slices.Contains(completedReasons, reason)
+	if last.IsZero() || m.repairOwed || !completed {
 		return 0
 	}
 	if !m.backedUpAt.IsZero() { // This time is exact, and a change of the clock does not affect it.
 		last = m.backedUpAt
 	}
+	switch {
+	case userDataEndedSince(c, last, now):
+		return 0
+	case m.retryOwed:
+		return remaining(last, min(c.Spec.Data.Every(), flawedRetryDelay), now)
+	}
 	return remaining(last, c.Spec.Data.Every(), now)
+}
+
+// userDataEndedSince reports whether the guest's last backup was taken while its user data ran.
+func userDataEndedSince(c *v1alpha1.ComputeContract, backup, now time.Time) bool {
+	configured := compute.Condition(c, v1alpha1.ConditionConfigured, metav1.ConditionTrue)
+	if configured == nil || compute.Data(c).Backups[0].Kind == v1alpha1.BackupClaim {
+		return false
+	}
+	return configured.LastTransitionTime.After(backup) && !configured.LastTransitionTime.After(now)
 }
 
 // backoff returns the delay after a number of consecutive failures of a task.

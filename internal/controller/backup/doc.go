@@ -1,5 +1,5 @@
 // Package backup moves the data of ComputeContracts between their guests and their repositories. It
-// writes status.data and the conditions BackedUp and Restored. The deployment controller writes the
+// writes status.data and the conditions BackedUp, Restored and PortsReturned. The deployment controller writes the
 // instructions: spec.data, spec.backup and spec.dataRole.
 //
 // Each reconcile reads the contract from the server, chooses one task without I/O (decide.go), and
@@ -7,7 +7,7 @@
 //
 //   - restore.go chooses the data for a new guest, restores it, and claims the repository.
 //   - backup.go takes scheduled and requested backups, and maintenance.go checks and prunes.
-//   - fence.go takes the final backup of a move or release.
+//   - fence.go takes the final backup of a move or release, and discard.go that of a rollback or abort.
 //
 // The repository is the authority. A guest owns the repository if the snapshot with the highest
 // generation has the guest's authorized key. Every task reads the snapshots first, so a crash between

@@ -8,6 +8,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -53,10 +54,16 @@ type Guests interface {
 	Open(ctx context.Context, c *v1alpha1.ComputeContract) (Guest, error)
 }
 
-// Guest is a session with one guest. [transfer.Session] documents all methods except Configured.
+// Guest is a session with one guest. [transfer.Session] documents the methods that have no comment.
 type Guest interface {
 	// Configured reports whether the guest has received its user data.
 	Configured(ctx context.Context) (bool, error)
+	// Prepare runs the script of data.prepare unless it has run, and waits for its end.
+	Prepare(ctx context.Context, script string) (guest.Preparation, error)
+	// Ports returns the guest's listening ports.
+	Ports(ctx context.Context) (guest.Ports, error)
+	// Require returns client.ErrAgentTooOld if the agent lacks a capability.
+	Require(ctx context.Context, capability string) error
 	Backup(ctx context.Context, store transfer.Store, o transfer.BackupOptions) (transfer.BackupResult, error)
 	Restore(ctx context.Context, source transfer.Source, o transfer.RestoreOptions) (transfer.RestoreResult, error)
 	Fence(ctx context.Context, paths []string) (string, error)

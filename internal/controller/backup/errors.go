@@ -22,6 +22,8 @@ var (
 
 	// errSkipped means that the user has released the guest without a final backup.
 	errSkipped = errors.New("the final backup was skipped")
+	// errGivenUp means that the only attempt of a final backup has failed earlier.
+	errGivenUp = errors.New("the final backup failed")
 	// errInconsistent means that files changed although the guest was fenced.
 	errInconsistent = errors.New("files changed during the final backup")
 
@@ -122,7 +124,7 @@ func (p *pass) repositoryMissing(evidence string) *problem {
 	case compute.OwnsData(p.c): // If the storage returned first, the value none would ask for an empty guest.
 		remedy = "run backup --claim"
 	case p.c.Spec.Data.From == v1alpha1.FromNone:
-		remedy = "remove data.from and then set it to none again, because each value applies once"
+		remedy = "change data.restoreToken to start empty again"
 	}
 	return problemf(v1alpha1.ReasonRepositoryMissing, "%s %s, but the storage has none; correct %s, or %s", contractName(p.c), evidence, location, remedy)
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,10 +19,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// fenceRequested is the value of status.data.fenceID while the guest may have a fence but has no final
-// backup. The controller stores it before it stops any process, so that a crash cannot hide a fence.
-const fenceRequested = "requested"
-
 const (
 	// A release gives up its final backup after releaseTimeout without progress, or after loginTimeout
 	// without an answer from the guest.
@@ -34,16 +31,22 @@ const (
 
 // fence keeps a Fenced guest stopped, with a final backup of its state.
 func (p *pass) fence(ctx context.Context) error {
+	if !compute.MayBeFenced(p.c) && !p.c.Spec.Backup.Aborted {
+		ports, _ := p.ports(ctx)
+		p.data().ListeningPorts = ports.Own
+	}
+	if discarded(p.c) {
+		return p.fenceDiscarded(ctx)
+	}
+	p.data().FinalBackupFailed = false
 	err := p.ensureFinalBackup(ctx)
 	if !isFailure(err) || ctx.Err() != nil {
 		return err
 	}
 	// The old guest of a move keeps serving while its backup fails. A guest that has a successor, or
-	// that failed as a successor, must stop in any case. So must a guest whose deleted directory a
-	// rollback brings back.
+	// that failed as a successor, must stop in any case.
 	isPredecessor := func(other *v1alpha1.ComputeContract) bool { return other.Name == p.c.Spec.Backup.Predecessor }
-	rollsBack := errors.Is(err, transfer.ErrPathMissing) && p.data().PendingFrom != ""
-	if rollsBack || errors.Is(err, repository.ErrSuperseded) && p.data().FenceID != "" || slices.ContainsFunc(p.others(), isPredecessor) {
+	if errors.Is(err, repository.ErrSuperseded) && p.data().FenceID != "" || slices.ContainsFunc(p.others(), isPredecessor) {
 		if err := p.stopProcesses(ctx); err != nil {
 			klog.FromContext(ctx).V(1).Info("Failed to fence the guest", "err", err)
 		}
@@ -51,22 +54,33 @@ func (p *pass) fence(ctx context.Context) error {
 	return err
 }
 
-func (p *pass) stopProcesses(ctx context.Context) error {
-	p.logout()
-	guest, err := p.login(ctx)
+// readBack reads the backups on which the next guest and an abort depend, before the guest is ended.
+func (p *pass) readBack(ctx context.Context) error {
+	if err := p.open(ctx); err != nil {
+		return err
+	}
+	chosen, err := p.choose(ctx, p.data().FinalBackup)
 	if err != nil {
 		return err
 	}
-	if err := p.announceFence(ctx); err != nil {
-		return err
+	if s := chosen.snapshot; s != nil && chosen.id() != p.data().FinalBackup {
+		if err := cmp.Or(chosen.source, p.repo).ReadBack(ctx, s.Tree); err != nil {
+			return err
+		}
 	}
-	_, err = guest.Fence(ctx, p.c.Spec.Data.Paths)
-	return err
+	if final, err := p.snapshots.Find(p.data().FinalBackup); err == nil {
+		if err := p.repo.ReadBack(ctx, final.Tree); err != nil {
+			p.withdrawFinalBackup() // The next one sends the lost data again.
+			return err
+		}
+	}
+	p.data().Verified = true
+	return nil
 }
 
 func (p *pass) announceFence(ctx context.Context) error {
 	if p.data().FenceID == "" {
-		p.data().FenceID = fenceRequested
+		p.data().FenceID = compute.FenceRequested
 	}
 	return p.confirm(ctx)
 }
@@ -107,11 +121,6 @@ func (p *pass) takeFinalBackup(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	// PathMissing beside a fenceID lets a rollback proceed without a final backup. Only a failure of this
-	// backup may have that effect.
-	if p.memory.failures == 0 && compute.Reason(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonPathMissing {
-		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonFenced, "the final backup is running")
-	}
 	if err := p.announceFence(ctx); err != nil {
 		return err
 	}
@@ -146,12 +155,16 @@ func (p *pass) size(ctx context.Context) int64 {
 	return size
 }
 
-// withdrawFinalBackup records that the guest may have changed since its final backup.
+// withdrawFinalBackup records that the guest may have changed since its fence.
 func (p *pass) withdrawFinalBackup() {
-	if data := p.data(); data.FinalBackup != "" {
-		data.FinalBackup, data.FenceID = "", fenceRequested
+	data := p.data()
+	if data.FinalBackup != "" {
 		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonFenced, "the guest has continued since its final backup, so it needs another backup")
 	}
+	if compute.MayBeFenced(p.c) {
+		data.FenceID = compute.FenceRequested
+	}
+	data.FinalBackup, data.FinalBackupFailed, data.Verified = "", false, false
 }
 
 // unfence lets the guest's processes continue. The status keeps its fenceID until the guest owns the
@@ -199,7 +212,7 @@ func (p *pass) finish(ctx context.Context) error {
 		if err := p.announceFence(ctx); err != nil {
 			return err
 		}
-		err = p.ensureFinalBackup(ctx)
+		err = p.backUpForRelease(ctx)
 	}
 	if err != nil && (!isFailure(err) || ctx.Err() != nil || !p.givesUp(err)) {
 		return err
@@ -221,7 +234,17 @@ func (p *pass) finish(ctx context.Context) error {
 	return nil
 }
 
-// givesUp reports whether a release proceeds after its final backup has failed. The durations use the
+func (p *pass) backUpForRelease(ctx context.Context) error {
+	switch {
+	case !discarded(p.c):
+		return p.ensureFinalBackup(ctx)
+	case p.data().FinalBackupFailed:
+		return errGivenUp
+	}
+	return p.attemptFinalBackup(ctx)
+}
+
+// givesUp reports whether a release or a stop proceeds after its backup has failed. The durations use the
 // monotonic clock, so a sleep of the requester's machine does not count.
 func (p *pass) givesUp(err error) bool {
 	m, now := p.memory, p.Clock.Now()
@@ -238,7 +261,7 @@ func (p *pass) givesUp(err error) bool {
 			return true
 		}
 	}
-	return now.Sub(m.progressAt) >= releaseTimeout
+	return discarded(p.c) || now.Sub(m.progressAt) >= releaseTimeout
 }
 
 // reportLoss reports a release without a final backup.
@@ -254,7 +277,7 @@ func (p *pass) reportLoss(cause error) {
 	default:
 		remedy = "run kubectl infra undelete before " + timeText(p.Clock.Now().Add(time.Duration(*keep)*time.Second)) + " to get the disk back"
 	}
-	if errors.Is(cause, repository.ErrSuperseded) && p.rolledBack() {
+	if discarded(p.c) && !p.c.Spec.Backup.Aborted {
 		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed,
 			"the rollback has replaced the old guest without a final backup, which matters only if you need that guest's last changes; "+remedy)
 		return
@@ -265,16 +288,6 @@ func (p *pass) reportLoss(cause error) {
 	// The remedy of the cause no longer applies, because the guest is about to end.
 	why, _, _ := strings.Cut(explain(p.c, cause, v1alpha1.ReasonBackupFailed).message, "; ")
 	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed, p.notBackedUp()+"; "+remedy+" ("+why+")")
-}
-
-// rolledBack reports whether a later guest was the first to apply data.from.
-func (p *pass) rolledBack() bool {
-	for _, s := range slices.Backward(p.snapshots) {
-		if slices.Contains(s.AppliedFrom, p.c.Spec.Data.From) {
-			return s.Generation > p.data().Generation
-		}
-	}
-	return false
 }
 
 // kill kills the processes of a fenced guest, so that they cannot continue while the guest shuts down.

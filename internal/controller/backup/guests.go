@@ -15,6 +15,8 @@ const (
 	callTimeout = 20 * time.Second
 	// startTimeout limits the start of the data command, which can include the upload of an agent.
 	startTimeout = 10 * time.Minute
+	// maxPrepareInterval limits the time between two questions about data.prepare.
+	maxPrepareInterval = 10 * time.Second
 )
 
 // SSHGuests implements Guests with a function that logs in over SSH.
@@ -50,6 +52,35 @@ func (g *sshGuest) Configured(ctx context.Context) (bool, error) {
 	defer cancel()
 	status, err := g.conn.Status(ctx)
 	return err == nil && status.Phase != guest.Unconfigured, err
+}
+
+// Prepare implements Guest.
+func (g *sshGuest) Prepare(ctx context.Context, script string) (guest.Preparation, error) {
+	for began := time.Now(); ; {
+		call, cancel := context.WithTimeout(ctx, startTimeout)
+		result, err := g.conn.Prepare(call, script)
+		cancel()
+		if err != nil || result.State != guest.Preparing {
+			return result, err
+		}
+		select {
+		case <-ctx.Done():
+			return result, ctx.Err()
+		case <-time.After(min(100*time.Millisecond+time.Since(began)/4, maxPrepareInterval)):
+		}
+	}
+}
+
+// Ports implements Guest.
+func (g *sshGuest) Ports(ctx context.Context) (guest.Ports, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return g.conn.Ports(ctx)
+}
+
+// Require implements Guest.
+func (g *sshGuest) Require(ctx context.Context, capability string) error {
+	return g.conn.Require(ctx, capability)
 }
 
 // FenceState implements Guest. It has a short timeout, because a move's downtime includes the call.

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -13,7 +12,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/backup/backuptest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
-	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -187,10 +185,9 @@ func TestRollbackFencesAGuestThatHasLostItsPath(t *testing.T) {
 	w.change("old", from(w.data("old").Backups[0].ID))
 	w.wait(3 * time.Hour)
 	w.change("old", role(v1alpha1.DataFenced))
-	w.want("old", backedUp, v1alpha1.ReasonPathMissing)
-	w.equal("running", old.Running(), false)
+	w.equal("running and finalBackupFailed", []bool{old.Running(), w.data("old").FinalBackupFailed}, []bool{false, true})
 
-	next := w.rent("new", from(w.get("old").Spec.Data.From))
+	next := w.rent("new", from(w.get("old").Spec.Data.From), succeed("old"))
 	w.settle()
 	w.equal("the file", next.Files[dataPath], "rows")
 	w.change("old", release)
@@ -293,25 +290,6 @@ func TestFullRepositoryDoesNotBlockAMove(t *testing.T) {
 	w.change("old", role(v1alpha1.DataFenced))
 	w.want("old", backedUp, v1alpha1.ReasonFenced)
 	w.equal("the newest backup", w.newest(), "1:last")
-}
-
-// The last backup succeeded without one declared path. While the final backup runs, the status must not
-// show PathMissing beside a fence, because the deployment controller would then waive that backup.
-func TestPathThatNeverExistedWaivesNoFinalBackup(t *testing.T) {
-	w := newWorld(t)
-	old := w.serve("old", "rows")
-	w.edit("old", func(c *v1alpha1.ComputeContract) { c.Spec.Data.Paths = append(c.Spec.Data.Paths, "/typo") })
-	w.wait(time.Hour)
-	w.want("old", backedUp, v1alpha1.ReasonPathMissing)
-	var during string
-	old.Before = func(_ context.Context, method string) error {
-		if method == "Backup" {
-			during = compute.Reason(w.get("old"), backedUp)
-		}
-		return nil
-	}
-	w.change("old", role(v1alpha1.DataFenced))
-	w.equal("the reason during the final backup", during, v1alpha1.ReasonFenced)
 }
 
 // A guest has a fence that its status does not show, and its backups fail. The guest must continue.

@@ -56,6 +56,10 @@ func (p *pass) awaitTurn(ctx context.Context) (predecessor, error) {
 		return predecessor{contract: c, ended: true, finalBackup: data.FinalBackup}, nil
 	case !compute.OwnsData(c):
 		return predecessor{}, nil
+	case discarded(c) && data.FinalBackupFailed && p.newFrom() != "":
+		if !compute.Silent(c) && !compute.MoveForced(c, p.c.UID) {
+			return predecessor{}, p.waitForFinalBackup()
+		}
 	case c.Spec.DataRole != v1alpha1.DataFenced || data.FinalBackup == "":
 		return predecessor{}, p.waitForFinalBackup()
 	}
@@ -72,7 +76,7 @@ func (p *pass) waitForFinalBackup() error {
 // predecessor does not answer, its final backup counts.
 func (p *pass) checkFence(ctx context.Context, before predecessor) error {
 	c := before.contract
-	if c == nil || before.ended { // The conditions GuestReachable and GuestStopped can be outdated.
+	if c == nil || before.ended || !compute.FenceConfirmed(c) { // The conditions GuestReachable and GuestStopped can be outdated.
 		return nil
 	}
 	var fence string

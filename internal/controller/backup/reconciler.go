@@ -100,6 +100,9 @@ func (r *Reconciler) recall(k Key, c *v1alpha1.ComputeContract) *memory {
 	if in.data != m.inputs.data || in.isPaused != m.inputs.isPaused {
 		m.maintainedAt = time.Time{}
 	}
+	if in.stopping != m.inputs.stopping || in.releasing != m.inputs.releasing {
+		m.progressAt, m.unreachableAt = time.Time{}, time.Time{}
+	}
 	if in != m.inputs {
 		m.failures, m.failedAt = 0, time.Time{}
 	}
@@ -156,6 +159,12 @@ func (p *pass) run(ctx context.Context) error {
 		return p.inspect(ctx)
 	case taskScheduledBackup, taskRequestedBackup:
 		return p.backUp(ctx)
+	case taskBackupBeforeStop:
+		return p.backUpBeforeStop(ctx)
+	case taskComparePorts:
+		p.comparePorts(ctx)
+	case taskReadBack:
+		return p.readBack(ctx)
 	case taskMaintain:
 		return p.maintain(ctx)
 	case taskFence:
@@ -169,7 +178,7 @@ func (p *pass) run(ctx context.Context) error {
 // conclude records the outcome of the task.
 func (p *pass) conclude(ctx context.Context, err error) {
 	if !isFailure(err) {
-		if err == nil && p.task != taskMaintain {
+		if err == nil && p.task != taskMaintain && p.task != taskComparePorts {
 			// The storage check says nothing about the guest, which may have been accepted since.
 			p.memory.inspected, p.memory.failures, p.memory.failedAt = p.task != taskCheckStorage, 0, time.Time{}
 		}

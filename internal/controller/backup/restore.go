@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -47,12 +48,41 @@ func (p *pass) choose(ctx context.Context, final string) (choice, error) {
 				known, contractName(p.c), locationName(p.c), p.snapshots[0].ID.String())
 		}
 	}
-	return choice{snapshot: &p.snapshots[0]}, nil
+	// The copy of a Standby guest is preliminary, and without a pause the user has accepted the risk.
+	if !p.snapshots[0].Inconsistent || p.c.Spec.DataRole == v1alpha1.DataStandby || p.c.Spec.Data.MaxPause() == 0 {
+		return choice{snapshot: &p.snapshots[0]}, nil
+	}
+	return p.lastConsistent()
+}
+
+// maxConsistentGap is how much older than the newest backup a consistent one may be to replace it
+// without a user's choice.
+const maxConsistentGap = 24 * time.Hour
+
+// lastConsistent returns the newest generation's last consistent backup that contains files.
+func (p *pass) lastConsistent() (choice, error) {
+	newest := p.snapshots[0]
+	i := slices.IndexFunc(p.snapshots, func(s repository.Snapshot) bool {
+		return s.Generation == newest.Generation && !s.Inconsistent && s.Size > 0
+	})
+	alternative := "its guest has no consistent one"
+	if i >= 0 {
+		s := &p.snapshots[i]
+		if newest.Time.Sub(s.Time) <= maxConsistentGap {
+			return choice{snapshot: s, skipped: &newest}, nil
+		}
+		alternative = fmt.Sprintf("the last consistent one is %.8s from %s", s.ID.String(), timeText(s.Time))
+	}
+	return choice{}, problemf(v1alpha1.ReasonInconsistent, "the newest backup, %.8s from %s, is inconsistent, and %s; choose one with `kubectl infra restore --from ID`, or set data.from",
+		newest.ID.String(), timeText(newest.Time), alternative)
 }
 
 // restore gives a new guest its data. An Active guest then claims the repository. A Standby takes no
 // lock, so that its long restore does not delay the backups of the guest that still serves.
 func (p *pass) restore(ctx context.Context) error {
+	if err := p.prepare(ctx); err != nil {
+		return err
+	}
 	active := p.c.Spec.DataRole == v1alpha1.DataActive
 	var before predecessor
 	if active {
@@ -81,18 +111,39 @@ func (p *pass) restore(ctx context.Context) error {
 		return err
 	}
 	if !active {
+		if ports, ok := p.ports(ctx); ok {
+			p.data().TakenPorts = ports.Foreign
+		}
 		p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the guest waits for the final backup of the guest that it replaces")
 		return nil
 	}
 	if err := p.claim(ctx, claim, before); err != nil {
 		return err
 	}
-	if s := chosen.snapshot; before.ended && before.finalBackup == "" && chosen.from == "" && s != nil && (before.contract != nil || s.Kind != repository.Final) {
-		p.set(v1alpha1.ConditionRestored, metav1.ConditionTrue, v1alpha1.ReasonPredecessorLost, fmt.Sprintf(
-			"the old guest ended without a final backup, so this guest has backup %.8s and lacks the changes since %s; `kubectl infra undelete` lists the disks that hosts still keep", chosen.id(), timeText(s.Time)))
-	}
+	p.data().TakenPorts = nil
+	p.reportGap(chosen, before)
 	p.reportClaim(warning)
 	return nil
+}
+
+// reportGap reports that a new guest lacks the last changes of the old one, unless the user chose its data.
+func (p *pass) reportGap(chosen choice, before predecessor) {
+	s := chosen.snapshot
+	var cause string
+	switch {
+	case s == nil || chosen.from != "":
+		return
+	case chosen.skipped != nil:
+		cause = fmt.Sprintf("the newest backup, %.8s, is kept but inconsistent", chosen.skipped.ID.String())
+	case !before.ended || before.finalBackup != "":
+		return
+	case before.contract == nil && s.Kind == repository.Final:
+		return
+	default:
+		cause = "the old guest ended without a final backup"
+	}
+	p.set(v1alpha1.ConditionRestored, metav1.ConditionTrue, v1alpha1.ReasonPredecessorLost, fmt.Sprintf(
+		"%s, so this guest has backup %.8s and lacks the changes since %s; `kubectl infra undelete` lists the disks that hosts still keep", cause, chosen.id(), timeText(s.Time)))
 }
 
 // deliver makes the guest's data equal to the choice, and returns the snapshot for the claim. If
@@ -108,7 +159,7 @@ func (p *pass) deliver(ctx context.Context, chosen choice, verify bool) (claim r
 		return claim, "", err
 	}
 	if chosen.from != "" {
-		claim.AppliedFrom = []string{chosen.from}
+		claim.AppliedFrom = restoreKeys(p.c.Spec.Data)
 	}
 	s := chosen.snapshot
 	if s == nil || len(s.Paths) == 0 {
@@ -133,7 +184,9 @@ func (p *pass) deliver(ctx context.Context, chosen choice, verify bool) (claim r
 	if err := p.copy(ctx, chosen); err != nil {
 		return claim, "", err
 	}
-	result, err := guest.Restore(ctx, p.repo, transfer.RestoreOptions{Tree: s.Tree, Paths: s.Paths, Progress: p.progress(ctx, v1alpha1.OperationRestore)})
+	result, err := guest.Restore(ctx, p.repo, transfer.RestoreOptions{
+		Tree: s.Tree, Paths: s.Paths, Exclude: p.c.Spec.Data.Exclude, Progress: p.progress(ctx, v1alpha1.OperationRestore),
+	})
 	if err != nil {
 		return claim, "", err
 	}
@@ -226,9 +279,7 @@ func (p *pass) reportClaim(warning string) {
 // reportUndeclared extends Restored if a new guest has received directories that its backups will omit.
 func (p *pass) reportUndeclared() {
 	s, c := p.snapshots[0], meta.FindStatusCondition(p.c.Status.Conditions, v1alpha1.ConditionRestored)
-	omitted := slices.DeleteFunc(slices.Clone(s.Paths), func(path string) bool {
-		return slices.ContainsFunc(p.c.Spec.Data.Paths, func(own string) bool { return strings.HasPrefix(path+"/", own+"/") })
-	})
+	omitted := slices.DeleteFunc(slices.Clone(s.Paths), p.c.Spec.Data.Covers)
 	if len(omitted) == 0 || c == nil {
 		return
 	}

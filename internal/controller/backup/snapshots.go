@@ -135,10 +135,16 @@ func listed(snapshots repository.Snapshots) []v1alpha1.Backup {
 // newFrom returns the value of data.from, or "" if that value has been applied.
 func (p *pass) newFrom() string {
 	from := p.c.Spec.Data.From
-	if p.c.Spec.Backup.FromApplied || slices.Contains(compute.Data(p.c).AppliedFrom, from) {
+	if p.c.Spec.Backup.FromApplied || slices.Contains(compute.Data(p.c).AppliedFrom, p.c.Spec.Data.RestoreKey()) {
 		return ""
 	}
 	return from
+}
+
+// restoreKeys returns the values with which a repository records that data.from has been applied. It
+// includes the value without the token, so that removing the token restores nothing.
+func restoreKeys(d *v1alpha1.ContractData) []string {
+	return slices.Compact([]string{d.From, d.RestoreKey()})
 }
 
 // checkEmpty returns nil if a guest may claim the empty repository. An empty repository can also mean
@@ -196,6 +202,8 @@ type choice struct {
 	source *repository.Repository
 	// from is the value of data.from that the choice applies, or "".
 	from string
+	// skipped is the newest backup if it was passed over because it is inconsistent.
+	skipped *repository.Snapshot
 }
 
 // id returns the value of the choice in the status.

@@ -34,12 +34,12 @@ const (
 
 // ownConditions are the conditions that this controller writes. Unlike status.message, conditions are
 // not published, so their messages can name locations, backups and files.
-var ownConditions = []string{v1alpha1.ConditionBackedUp, v1alpha1.ConditionRestored}
+var ownConditions = []string{v1alpha1.ConditionBackedUp, v1alpha1.ConditionRestored, v1alpha1.ConditionPortsReturned}
 
 // normalReasons are the reasons that need no action. All others produce Warning Events.
 var normalReasons = []string{
 	v1alpha1.ReasonBackedUp, v1alpha1.ReasonRestored, v1alpha1.ReasonNothingToRestore, v1alpha1.ReasonNoBackupYet,
-	v1alpha1.ReasonRestoring, v1alpha1.ReasonStandby, v1alpha1.ReasonFenced, v1alpha1.ReasonStopped,
+	v1alpha1.ReasonRestoring, v1alpha1.ReasonStandby, v1alpha1.ReasonFenced, v1alpha1.ReasonStopped, v1alpha1.ConditionPortsReturned,
 }
 
 // lastingReasons are the reasons that Overdue does not replace, because no retry can resolve them.
@@ -155,22 +155,16 @@ func (p *pass) reportFailure(err error) {
 		return // No backup is due, and the requester reports the guest's health.
 	case errors.Is(err, errStopped) && p.task == taskFence:
 		message = "the move waits for a final backup, but " + message
-	case overdue(p.c, p.Clock.Now()) && !p.outranksOverdue(reason):
+	case overdue(p.c, p.Clock.Now()) && !slices.Contains(lastingReasons, reason):
 		reason, message = v1alpha1.ReasonOverdue, p.notBackedUp()+": "+message
 	}
 	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, reason, message)
 }
 
-// outranksOverdue reports whether a reason of BackedUp stays when the backup becomes overdue. The
-// deployment controller needs the reason PathMissing to start a rollback without a final backup.
-func (p *pass) outranksOverdue(reason string) bool {
-	return slices.Contains(lastingReasons, reason) || reason == v1alpha1.ReasonPathMissing && compute.Data(p.c).PendingFrom != ""
-}
-
 // reportAge updates BackedUp for a guest whose backup is due but has not been taken.
 func (p *pass) reportAge() {
 	now := p.Clock.Now()
-	if !compute.DeclaresData(p.c) || !compute.HasGuest(p.c) || compute.ReleaseRequested(p.c) || p.outranksOverdue(compute.Reason(p.c, v1alpha1.ConditionBackedUp)) {
+	if !compute.DeclaresData(p.c) || !compute.HasGuest(p.c) || compute.ReleaseRequested(p.c) || slices.Contains(lastingReasons, compute.Reason(p.c, v1alpha1.ConditionBackedUp)) {
 		return
 	}
 	switch reason := compute.Reason(p.c, v1alpha1.ConditionBackedUp); {
@@ -194,7 +188,7 @@ func (p *pass) reportAge() {
 
 // notBackedUp describes the data that the repository lacks.
 func (p *pass) notBackedUp() string {
-	if last := compute.LastBackup(p.c); !last.IsZero() {
+	if last := compute.LastIntactBackup(p.c); !last.IsZero() {
 		return "changes since " + timeText(last) + " are not backed up"
 	}
 	return "the guest's data is not backed up"

@@ -297,7 +297,7 @@ func (w *world) fail(name, method string, err error) {
 
 func condition(kind string, status metav1.ConditionStatus, reason string) func(*v1alpha1.ComputeContract) {
 	return func(c *v1alpha1.ComputeContract) {
-		meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{Type: kind, Status: status, Reason: reason})
+		meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{Type: kind, Status: status, Reason: reason, LastTransitionTime: metav1.NewTime(start)})
 	}
 }
 

@@ -1,15 +1,15 @@
 package check
 
 import (
-	"strconv"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/internal/util/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -49,10 +49,6 @@ func routePorts(c *v1alpha1.ComputeContract) (ports []int32) {
 	if compute.Condition(c, v1alpha1.ConditionConfigured, metav1.ConditionUnknown) != nil && !c.Status.UserDataKeepsRunning {
 		return nil
 	}
-	for text := range strings.SplitSeq(c.Annotations[v1alpha1.AnnotationRoutePorts], ",") {
-		if port, err := strconv.ParseUint(text, 10, 16); err == nil && len(ports) < v1alpha1.MaxRoutes {
-			ports = append(ports, int32(port))
-		}
-	}
-	return ports
+	ports = annotation.Ports(c.Annotations[v1alpha1.AnnotationRoutePorts])
+	return ports[:min(len(ports), v1alpha1.MaxRoutes)]
 }

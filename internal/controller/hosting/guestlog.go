@@ -9,6 +9,7 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/guestsize"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -29,7 +30,7 @@ type guestLog struct {
 // statusWritten logs the start if the new status is the first to show an applied plan. It also logs
 // a new LedgerAhead problem, unless a rebuild is about to resolve the problem.
 func (l *guestLog) statusWritten(ctx context.Context, was, is *v1alpha1.ManagedDeployment) {
-	if was.Annotations[v1alpha1.AnnotationRebuild] != "" {
+	if annotation.Enabled(was.Annotations[v1alpha1.AnnotationRebuild]) {
 		return
 	}
 	if was.Status.ObservedGeneration == 0 && is.Status.ObservedGeneration > 0 && !startedEarlier(was) {

@@ -41,7 +41,7 @@ func (d *decider) choose() {
 	started := d.timeoutStart(d.a.StartedAt.Time)
 	if w := d.pick(open); w != nil {
 		d.a.Bid = &v1alpha1.RecordReference{URI: w.Ref.Uri, CID: w.Ref.Cid}
-		d.a.AwardedAt, d.a.NoOffering, d.status.Winner = d.now(), false, w.DID
+		d.a.AwardedAt, d.a.NoOffering, d.a.MayBeFull, d.status.Winner = d.now(), false, false, w.DID
 		for i := range d.a.Bids {
 			if b := &d.a.Bids[i]; b.Bidder != w.DID && b.Lost == "" {
 				b.Lost = "another bid was accepted"
@@ -71,6 +71,7 @@ func (d *decider) choose() {
 	if !d.Now.Before(started.Add(bidWindow)) {
 		d.setProgress(v1alpha1.ReasonNoBid, message)
 		d.a.NoOffering = !d.admitsAnyBidder() && !slices.ContainsFunc(d.namedBidders(), d.mayHaveOffering)
+		d.a.MayBeFull = slices.ContainsFunc(d.namedBidders(), d.mayBeFull)
 		d.requeueBy(d.Now.Add(max(outageWait, d.Now.Sub(started)/8))) // an offer may change, or a PDS may recover
 	} else {
 		d.requeueBy(started.Add(bidWindow))
@@ -174,6 +175,15 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 func (d *decider) mayHaveOffering(did string) bool {
 	offering, read := d.Offerings[did]
 	return !read || offering != nil
+}
+
+// mayBeFull reports whether a bidder's offering gives no reason for the absence of its bid.
+func (d *decider) mayBeFull(did string) bool {
+	offering := d.Offerings[did]
+	if offering == nil || slices.ContainsFunc(d.Bids, func(b Bid) bool { return b.DID == did }) {
+		return false
+	}
+	return offering.Unavailable == nil && d.unfit(offering) == ""
 }
 
 // unfit returns why an offering does not satisfy the contract, or "".

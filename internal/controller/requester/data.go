@@ -3,6 +3,9 @@ package requester
 import (
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -26,7 +29,7 @@ func awaitsStorage(c *v1alpha1.ComputeContract) bool {
 func awaitsFinalBackup(c *v1alpha1.ComputeContract) bool {
 	data := compute.Data(c)
 	used := c.Spec.DataRole != v1alpha1.DataStandby || compute.OwnsData(c)
-	return c.Spec.Data != nil && c.Status.Receipt != nil && used && !data.Finished && c.Annotations[v1alpha1.AnnotationSkipFinalBackup] == ""
+	return c.Spec.Data != nil && c.Status.Receipt != nil && used && !data.Finished && !annotation.Enabled(c.Annotations[v1alpha1.AnnotationSkipFinalBackup])
 }
 
 // release closes the attempt at the user's request, unless the final backup delays the release.
@@ -45,4 +48,24 @@ func (d *decider) release() {
 	}
 	d.status.Phase = v1alpha1.ComputeReleasing
 	d.close(v1alpha1.ReasonReleased, "released by its requester", v1alpha1.ComputeReleased)
+}
+
+// stopAwaitsBackup reports whether a request to stop the guest must not be published yet.
+func (d *decider) stopAwaitsBackup() bool {
+	if !compute.AwaitsStopBackup(d.Contract) {
+		return false
+	}
+	limit := d.Now.Add(finalBackupWait)
+	waiting := condition(d.status.Conditions, v1alpha1.ConditionPowerApplied)
+	switch {
+	case waiting == nil || waiting.Reason != v1alpha1.ReasonBackingUp: // The wait starts now, with a new condition.
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionPowerApplied)
+	case compute.Data(d.Contract).Progress == nil:
+		limit = d.timeoutStart(waiting.LastTransitionTime.Time).Add(finalBackupWait)
+	}
+	if !d.Now.Before(limit) {
+		return false
+	}
+	d.requeueBy(limit)
+	return true
 }

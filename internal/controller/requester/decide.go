@@ -178,6 +178,7 @@ func (d *decider) closed() {
 		d.retryUnreadReceipt()
 		return
 	case !ended:
+		d.a.EndUnconfirmed = true
 		why = fmt.Sprintf("%s; %s has not confirmed within %s that the guest has ended", why, d.status.Winner, releaseWait)
 	}
 	if compute.Undeleting(d.Contract) && !compute.ReleaseRequested(d.Contract) {

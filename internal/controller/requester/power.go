@@ -54,7 +54,7 @@ func (d *decider) requestPower() {
 	configuring := d.status.Phase == v1alpha1.ComputeRequesting || d.a.StopDeferred && !userDataFinished(d.status)
 	d.a.StopDeferred = want.PowerState == v1alpha1.PowerStopped && powerOf(d.a).PowerState == "" &&
 		configuring && !compute.Adopted(d.Contract) && !d.guestUnreachable() && !guestStopped(d.status)
-	if d.a.StopDeferred {
+	if d.a.StopDeferred || d.stopAwaitsBackup() {
 		want.PowerState = ""
 	}
 	if d.a.Power = nil; want != (v1alpha1.AwardPower{}) {
@@ -96,12 +96,14 @@ func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 	if last == nil && want == (v1alpha1.AwardPower{}) && (receipt == nil || receipt.Power == nil) {
 		return
 	}
-	unchanged := last != nil && last.ObservedGeneration == d.Contract.Generation
+	unchanged := last != nil && last.ObservedGeneration == d.Contract.Generation && last.Reason != v1alpha1.ReasonBackingUp
 	set := func(status metav1.ConditionStatus, reason, message string) {
 		d.setCondition(v1alpha1.ConditionPowerApplied, status, reason, message)
 	}
 	applied := receipt != nil && market.ReadPower(receipt.Power) == want
 	switch stop := condition(d.status.Conditions, v1alpha1.ConditionGuestStopped); {
+	case want.PowerState != powerOf(d.a).PowerState && !d.a.StopDeferred:
+		set(metav1.ConditionFalse, v1alpha1.ReasonBackingUp, "the guest is stopped after its backup (`--skip-backup` gives it up)")
 	case receipt == nil && unchanged && d.status.Receipt != nil: // Keep the condition during an outage of the bidder's PDS.
 	case stop != nil && stop.Reason == v1alpha1.ReasonSuspended && want.PowerState == "":
 		set(metav1.ConditionFalse, v1alpha1.ReasonSuspended, stop.Message)

@@ -12,6 +12,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -127,7 +128,7 @@ func (r *run) checkGone(has objects) error {
 // begun reports whether an earlier attempt to release the workspace was interrupted. Such an
 // attempt leaves an annotation on the AtprotoRepos.
 func (r *run) begun(has objects) bool {
-	return slices.ContainsFunc(has[repos], func(o item) bool { return o.Annotations[v1alpha1.AnnotationReleasing] != "" })
+	return slices.ContainsFunc(has[repos], func(o item) bool { return annotation.Enabled(o.Annotations[v1alpha1.AnnotationReleasing]) })
 }
 
 // plan prints the changes that a release would make.

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -156,7 +157,7 @@ func (r *run) all(ctx context.Context, has objects, f func(context.Context, stri
 // and adds the releasing annotation. It also allows stale reads, so that objects can be deleted
 // even if the PDS is permanently unavailable.
 func (r *run) markReleasing(ctx context.Context, resource string, o *item) error {
-	if o.DeletionTimestamp != nil || o.Annotations[v1alpha1.AnnotationReleasing] != "" && !o.Spec.Default && o.Spec.StaleReads == v1alpha1.StaleReadsAllow {
+	if o.DeletionTimestamp != nil || annotation.Enabled(o.Annotations[v1alpha1.AnnotationReleasing]) && !o.Spec.Default && o.Spec.StaleReads == v1alpha1.StaleReadsAllow {
 		return nil
 	}
 	change := map[string]any{

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -19,12 +21,30 @@ func dataFate(c *socialweb.ComputeContract) string {
 	switch {
 	case c.Spec.Data == nil:
 		return ""
-	case c.Annotations[v1alpha1.AnnotationSkipFinalBackup] != "":
-		return "no final backup is taken; earlier backups are kept"
+	case annotation.Enabled(c.Annotations[v1alpha1.AnnotationSkipFinalBackup]):
+		return "no final backup is taken" + unsaved(c) + "; earlier backups are kept"
 	case meta.IsStatusConditionTrue(c.Status.Conditions, v1alpha1.ConditionGuestStopped):
-		return "no final backup is taken of a stopped guest; earlier backups are kept"
+		return "no final backup is taken of a stopped guest" + unsaved(c) + "; earlier backups are kept"
+	case meta.IsStatusConditionFalse(c.Status.Conditions, v1alpha1.ConditionGuestReachable):
+		return "the guest does not answer for a final backup" + unsaved(c) + "; earlier backups are kept"
 	}
 	return "a final backup is attempted first; backups are kept" + missingPaths(c)
+}
+
+// unsaved returns a clause that says which changes no backup has, or "" if no backup is known.
+func unsaved(c *socialweb.ComputeContract) string {
+	if c.Status.Data == nil || len(c.Status.Data.Backups) == 0 {
+		return ""
+	}
+	return ", so changes since " + c.Status.Data.Backups[0].Time.UTC().Format(time.RFC3339) + " are not backed up"
+}
+
+// hookDuty returns a clause that says what the guest's hook must do in a move, or "" if it has none.
+func hookDuty(c *socialweb.ComputeContract) string {
+	if c.Status.Data == nil || !c.Status.Data.HasHook {
+		return ""
+	}
+	return "; if /etc/infra/before-backup writes a dump, it must first stop the writers when INFRA_BACKUP is final, or later writes are lost"
 }
 
 // missingPaths returns a clause that names the declared paths which a guest lacks, or "" if the guest
@@ -56,7 +76,7 @@ func (w Warner) contractDataFate(ctx context.Context, old, updated *deployment, 
 	case from != "":
 		return fmt.Sprintf("the new guest starts from backup %s, without later changes", from)
 	}
-	return "the directories in data.paths move to the new guest" + missingPaths(c)
+	return "the directories in data.paths move to the new guest" + missingPaths(c) + hookDuty(c)
 }
 
 // restores reports whether a write replaces the guest of a requested contract by changing
@@ -82,8 +102,9 @@ func newFrom(was, is *socialweb.Contract, c *socialweb.ComputeContract) string {
 	if is == nil || is.Data == nil {
 		return ""
 	}
-	unchanged := was.Data != nil && was.Data.From == is.Data.From && was.Replace == is.Replace
-	if unchanged || slices.Contains(ptr.Deref(c.Status.Data, socialweb.GuestDataStatus{}).AppliedFrom, is.Data.From) {
+	key := (*v1alpha1.ContractData)(is.Data).RestoreKey()
+	unchanged := (*v1alpha1.ContractData)(was.Data).RestoreKey() == key && was.Replace == is.Replace
+	if unchanged || slices.Contains(ptr.Deref(c.Status.Data, socialweb.GuestDataStatus{}).AppliedFrom, key) {
 		return ""
 	}
 	return is.Data.From

@@ -1,8 +1,13 @@
 package compute
 
 import (
+	"strconv"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -36,7 +41,7 @@ func OwnsData(c *v1alpha1.ComputeContract) bool { return Adopted(c) || Held(c) |
 // AwaitsRestore reports whether the guest was created to receive a backup and has not run its user
 // data. Such a guest has nothing to lose.
 func AwaitsRestore(c *v1alpha1.ComputeContract) bool {
-	createdWithData := Role(c) != "" && c.Annotations[v1alpha1.AnnotationCreatedWithData] != ""
+	createdWithData := Role(c) != "" && annotation.Enabled(c.Annotations[v1alpha1.AnnotationCreatedWithData])
 	return createdWithData && !Claimed(c) && !Configured(c)
 }
 
@@ -51,6 +56,63 @@ func MayReceiveUserData(c *v1alpha1.ComputeContract) bool {
 // MayBeFenced reports whether the guest's processes may be stopped for a final backup. The role Fenced
 // only requests that. This predicate is true from just before the fence until the guest has lifted it.
 func MayBeFenced(c *v1alpha1.ComputeContract) bool { return Data(c).FenceID != "" }
+
+// FenceRequested is the value of status.data.fenceID until the guest has confirmed a fence. It is stored
+// before any process stops, so that a crash cannot hide a fence.
+const FenceRequested = "requested"
+
+// FenceConfirmed reports whether the guest has confirmed that its processes are stopped.
+func FenceConfirmed(c *v1alpha1.ComputeContract) bool {
+	return MayBeFenced(c) && Data(c).FenceID != FenceRequested
+}
+
+// Silent reports whether a guest that is not Active is confirmed not to serve. Such a guest has never
+// run its user data, or is fenced, stopped or ended.
+func Silent(c *v1alpha1.ComputeContract) bool {
+	if c.Status.Phase.Finished() && (c.Status.Attempt == nil || !c.Status.Attempt.EndUnconfirmed) {
+		return true
+	}
+	return !OwnsData(c) || FenceConfirmed(c) || Stopped(c)
+}
+
+// WritesKept reports whether a backup or a kept disk has the guest's writes after its end.
+func WritesKept(c *v1alpha1.ComputeContract) bool {
+	return !OwnsData(c) || Data(c).FinalBackup != "" || ptr.Deref(c.Status.KeepSeconds, 0) > 0
+}
+
+// MoveForced reports whether a user has forced the rollback or abort between a guest and its replacement.
+func MoveForced(old *v1alpha1.ComputeContract, replacement types.UID) bool {
+	return replacement != "" && old.Annotations[v1alpha1.AnnotationForceMove] == string(replacement)
+}
+
+// StopFirstRequested reports whether a user has allowed a move to end its old guest first.
+func StopFirstRequested(old, replacement *v1alpha1.ComputeContract) bool {
+	return old.Annotations[v1alpha1.AnnotationStopFirst] == string(replacement.UID)
+}
+
+// MayFreeSlot reports whether the end of a guest may give its replacement, which has no bid, a host.
+func MayFreeSlot(old, replacement *v1alpha1.ComputeContract) bool {
+	if a := replacement.Status.Attempt; a == nil || !a.MayBeFull || ReleaseRequested(replacement) {
+		return false
+	}
+	return Notice(old) == nil && Permits(&replacement.Spec, old.Status.Winner)
+}
+
+// AwaitsStopBackup reports whether a request to stop the guest waits for a backup.
+func AwaitsStopBackup(c *v1alpha1.ComputeContract) bool {
+	switch {
+	case c.Spec.PowerState != v1alpha1.PowerStopped || Role(c) != v1alpha1.DataActive:
+		return false
+	case !Held(c) || !HasGuest(c):
+		return false
+	case Stopped(c) || Unreachable(c):
+		return false
+	case ptr.Deref(c.Status.Attempt.Power, v1alpha1.AwardPower{}).PowerState == v1alpha1.PowerStopped:
+		return false // The host has the request.
+	}
+	skipped := c.Annotations[v1alpha1.AnnotationSkipStopBackup] == strconv.FormatInt(c.Generation, 10)
+	return !skipped && Data(c).StopGeneration != c.Generation
+}
 
 // MayBackUp reports whether the guest can still add backups. Until it cannot, no other guest becomes Active.
 func MayBackUp(c *v1alpha1.ComputeContract) bool {
@@ -73,4 +135,32 @@ func LastBackup(c *v1alpha1.ComputeContract) time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+// LastIntactBackup is like LastBackup, but ignores the inconsistent backups that a new guest would not receive.
+func LastIntactBackup(c *v1alpha1.ComputeContract) time.Time {
+	for _, b := range Data(c).Backups {
+		usable := !b.Inconsistent || c.Spec.Data.MaxPause() == 0
+		if Claimed(c) && b.Generation == Data(c).Generation && usable {
+			return b.Time.Time
+		}
+	}
+	return time.Time{}
+}
+
+// AsPrevious returns what is required to request a guest like this one again. The ComputeContract of
+// an adopted guest may lack some fields, which then come from its contract.
+func AsPrevious(c *v1alpha1.ComputeContract, contract *v1alpha1.Contract) *v1alpha1.PreviousGuest {
+	s := c.Spec.DeepCopy()
+	if Adopted(c) {
+		s.VMName, s.SSHAuthorizedKeys, s.UserData, s.Prepare = contract.VMName, contract.SSHAuthorizedKeys, contract.UserData, contract.Data.Script()
+	}
+	previous := &v1alpha1.PreviousGuest{
+		Backup: Data(c).FinalBackup, Host: c.Status.Winner, VMName: s.VMName, BidderDIDs: s.BidderDIDs, SSHAuthorizedKeys: s.SSHAuthorizedKeys,
+		UserData: s.UserData, Prepare: s.Prepare, Resources: s.Resources, Image: s.Image, Ports: s.Ports,
+	}
+	if backups := Data(c).Backups; previous.Backup == "" && len(backups) > 0 {
+		previous.Backup = backups[0].ID
+	}
+	return previous
 }

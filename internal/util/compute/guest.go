@@ -11,6 +11,7 @@
 package compute
 
 import (
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -137,4 +138,9 @@ func PromisedKeptUntil(c *v1alpha1.ComputeContract, end time.Time) *metav1.Time 
 		return nil
 	}
 	return new(metav1.NewTime(end.Add(time.Duration(seconds) * time.Second)))
+}
+
+// Permits reports whether a spec accepts the bids of a host.
+func Permits(spec *v1alpha1.ComputeContractSpec, host string) bool {
+	return !slices.Contains(spec.DenyBidderDIDs, host) && (len(spec.BidderDIDs) == 0 || slices.Contains(spec.BidderDIDs, host))
 }

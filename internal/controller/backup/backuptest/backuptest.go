@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -41,8 +42,12 @@ type Guest struct {
 	// FenceID is not empty while the guest is fenced. To simulate a restart, clear it.
 	FenceID string
 	Killed  bool
-	// Inconsistent becomes the field of the same name in each BackupResult.
+	// Inconsistent and OutsideLinks become the fields of the same names in each BackupResult.
 	Inconsistent string
+	OutsideLinks []string
+	// Preparation and Listening are the results of Prepare and Ports.
+	Preparation guest.Preparation
+	Listening   guest.Ports
 	// Before is optional. It runs before each method except Close, and its error fails the method.
 	Before func(ctx context.Context, method string) error
 
@@ -66,6 +71,19 @@ func (g *Guest) Configured(ctx context.Context) (bool, error) {
 	return g.HasUserData, g.before(ctx, "Configured")
 }
 
+// Prepare implements backup.Guest.
+func (g *Guest) Prepare(ctx context.Context, _ string) (guest.Preparation, error) {
+	return g.Preparation, g.before(ctx, "Prepare")
+}
+
+// Ports implements backup.Guest.
+func (g *Guest) Ports(ctx context.Context) (guest.Ports, error) {
+	return g.Listening, g.before(ctx, "Ports")
+}
+
+// Require implements backup.Guest.
+func (g *Guest) Require(ctx context.Context, _ string) error { return g.before(ctx, "Require") }
+
 // Backup implements backup.Guest.
 func (g *Guest) Backup(ctx context.Context, store transfer.Store, o transfer.BackupOptions) (r transfer.BackupResult, err error) {
 	if err := g.before(ctx, "Backup"); err != nil {
@@ -86,7 +104,7 @@ func (g *Guest) Backup(ctx context.Context, store transfer.Store, o transfer.Bac
 	if o.Fence {
 		g.fence()
 	}
-	r.FenceID, r.Inconsistent = g.FenceID, g.Inconsistent
+	r.FenceID, r.Inconsistent, r.OutsideLinks = g.FenceID, g.Inconsistent, g.OutsideLinks
 	r.Tree, err = save(ctx, store, files)
 	if o.Progress != nil {
 		o.Progress(r.Size, r.Size)

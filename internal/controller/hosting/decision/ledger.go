@@ -1,6 +1,7 @@
 package decision
 
 import (
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/origin"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -22,7 +23,7 @@ func ExpectsLedger(d *v1alpha1.ManagedDeployment) bool {
 }
 
 func rebuildRequested(d *v1alpha1.ManagedDeployment) bool {
-	return d.Annotations[v1alpha1.AnnotationRebuild] != ""
+	return annotation.Enabled(d.Annotations[v1alpha1.AnnotationRebuild])
 }
 
 // ledgerMissing reports whether the deployment's ledger is unreachable, or is expected but absent.

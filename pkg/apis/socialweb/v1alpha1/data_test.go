@@ -10,17 +10,18 @@ import (
 )
 
 func TestCheckDataPath(t *testing.T) {
-	for _, dir := range []string{"/srv", "/home/me/my files", "/var/lib/postgresql", "/var/lib/infra-guest2", "/etcd", "/usrdata", "/opt/données", "/data2"} {
+	for _, dir := range []string{"/srv", "/home/me/my files", "/var/lib/postgresql", "/var/lib/infra-guest2", "/etcd", "/usrdata", "/opt/données", "/data2", "/etc/postgresql", "/usr/local/etc"} {
 		require.NoError(t, CheckDataPath(dir, "/data"), dir)
 	}
 	for want, dirs := range map[string][]string{
 		"absolute":              {"", "srv", "~/data", "../srv"},
 		`write "/srv"`:          {"/srv/", "//srv", "/opt/../srv", "/./srv"},
 		"whole file system":     {"/"},
-		"cannot move":           {"/etc", "/etc/ssh", "/usr/local", "/run", "/var/run", "/proc", "/sys", "/dev/shm", "/boot", "/lib", "/var/lib/infra-guest/state"},
+		"cannot move":           {"/etc", "/etc/ssh", "/etc/systemd/system", "/etc/netplan", "/usr/local/sbin", "/run", "/var/run", "/proc", "/sys", "/dev/shm", "/boot", "/lib", "/var/lib/infra-guest/state"},
 		"contains /var/lib/inf": {"/var", "/var/lib"},
 		"control characters":    {"/a\x00b", "/a\nb", "/a\x1b[2J", "/a\xff", "/a\u202eb"},
 		"at most 1024":          {"/" + strings.Repeat("a", 1024)},
+		"below /usr/local":      {"/usr", "/usr/local", "/usr/share/a"},
 		"twice":                 {"/data/db"},
 		`overlaps "/data/db"`:   {"/data", "/data/db/wal"},
 	} {
@@ -77,6 +78,8 @@ func TestBackupRecipient(t *testing.T) {
 		"keepDays":        func(c *Contract) { c.Data.KeepDays = new(int32(1)) },
 		"maxPauseSeconds": func(c *Contract) { c.Data.MaxPauseSeconds = new(int32(0)) },
 		"maxSize":         func(c *Contract) { c.Data.MaxSize = new(resource.MustParse("1Mi")) },
+		"exclude":         func(c *Contract) { c.Data.Exclude = []string{"/srv/a"} },
+		"restoreToken":    func(c *Contract) { c.Data.RestoreToken = "1" },
 		"from":            func(c *Contract) { c.Data.From = FromNone },
 	} {
 		c := base.DeepCopy()
@@ -90,4 +93,12 @@ func TestBackupRecipient(t *testing.T) {
 	require.Equal(t, base.BackupRecipient(), c.BackupRecipient(), "explicit defaults")
 	c.UserData = "other"
 	require.NotEqual(t, base.BackupRecipient(), c.BackupRecipient())
+}
+
+func TestPrepareCountsLikeUserData(t *testing.T) {
+	base, c := &Contract{Data: &ContractData{}}, &Contract{Data: &ContractData{Prepare: "#!/bin/sh"}}
+	require.NotEqual(t, base.Recipient(), c.Recipient())
+	require.NotEqual(t, base.BackupRecipient(), c.BackupRecipient())
+	require.Equal(t, c.Recipient(), c.GuestSpec().Recipient())
+	require.True(t, c.NeedsNewGuest(base, ""))
 }

@@ -105,6 +105,7 @@ func TestValidateComputeContractUpdate(t *testing.T) {
 		{"bidderDids", nil, func(s *spec) { s.BidderDIDs = nil }, "spec.bidderDids"},
 		{"denyBidderDids", nil, func(s *spec) { s.DenyBidderDIDs = nil }, "spec.denyBidderDids"},
 		{"sshAuthorizedKeys", nil, func(s *spec) { s.SSHAuthorizedKeys = []string{"hidden-1"} }, "spec.sshAuthorizedKeys"},
+		{"prepare", nil, func(s *spec) { s.Prepare = "hidden-2" }, "spec.prepare"},
 		{"userData", nil, func(s *spec) { s.UserData = "hidden-2" }, "spec.userData"},
 		{"policy", nil, func(s *spec) { s.Policy = "" }, "spec.policy"},
 		{"policyArgs", nil, func(s *spec) { s.PolicyArgs = append(s.PolicyArgs, "x") }, "spec.policyArgs"},

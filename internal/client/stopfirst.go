@@ -1,0 +1,148 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// hostFullAfter is how long a move waits for a late bid before it assumes that the host is full.
+const hostFullAfter = 30 * time.Second
+
+const stopFirstRisks = "the old guest ends after its final backup has been read back, so the service is down until the new guest has booted " +
+	"and run data.prepare, and another tenant can take the free slot"
+
+// A steering passes the options StopFirst and Force to a move. Each instruction names one replacement,
+// so it cannot affect a later move.
+type steering struct {
+	*DataOptions
+	// instructed is the replacement that has received the instructions.
+	instructed types.UID
+	// fullSince is when the replacement was first seen without a bid.
+	fullSince time.Time
+}
+
+// steer returns the given progress, unless the lack of a slot describes the move better.
+func (s *steering) steer(ctx context.Context, p *guestPair, progress Progress) (Progress, error) {
+	if p.next == nil || !p.running() || !compute.DeclaresData(p.current) {
+		return progress, nil
+	}
+	helps := compute.MayFreeSlot(p.current, p.next)
+	requested := s.StopFirst || compute.StopFirstRequested(p.current, p.next)
+	switch {
+	case helps && !requested:
+		progress = s.offer(p)
+	case helps && p.moveProblem() == "":
+		progress = p.progressOfOldGuest(Progress{Step: "Backing up the old guest"})
+	case requested && !helps && compute.Reason(p.next, v1alpha1.ConditionBidderFound) == v1alpha1.ReasonNoBid:
+		return blocked("the old guest is kept, because its end would not make room for the new one: " + biddingOf(p.next).Obstacle), nil
+	}
+	if s.instructed == p.next.UID || compute.Departing(p.next) {
+		return progress, nil
+	}
+	for key, wanted := range map[string]bool{v1alpha1.AnnotationStopFirst: s.StopFirst, v1alpha1.AnnotationForceMove: s.Force} {
+		if !wanted {
+			continue
+		}
+		if err := s.instruct(ctx, p.current, key, string(p.next.UID)); err != nil {
+			return progress, err
+		}
+	}
+	s.instructed = p.next.UID
+	return progress, nil
+}
+
+// offer describes a move whose host seems to be full. After a while, it asks whether to end the old guest first.
+func (s *steering) offer(p *guestPair) Progress {
+	obstacle := fmt.Sprintf("no host has bid for a second guest; if the host is full, run `kubectl infra move %s --stop-first`", p.args())
+	s.fullSince = cmp.Or(s.fullSince, time.Now())
+	if time.Since(s.fullSince) < hostFullAfter {
+		return Progress{Obstacle: obstacle}
+	}
+	ask := s.Ask
+	if s.Ask = nil; ask == nil || !ask("The host seems to have no room for a second guest. If you continue, "+stopFirstRisks+".") {
+		return blocked(obstacle)
+	}
+	s.StopFirst, s.instructed = true, ""
+	return Progress{Step: "Backing up the old guest"}
+}
+
+// checkStopFirst refuses the option StopFirst if the guest could not return, and otherwise warns of its risks.
+func (p *guestPair) checkStopFirst(o *DataOptions) error {
+	if !o.StopFirst || !p.running() {
+		return nil
+	}
+	if err := p.requireData(); err != nil {
+		return err
+	}
+	if compute.Notice(p.current) != nil {
+		return fmt.Errorf("--stop-first: the host has announced the end of %s and may not start another guest, so nothing was changed: "+
+			"run kubectl infra move %s --to HOST", p, p.args())
+	}
+	o.Warn(stopFirstRisks)
+	return nil
+}
+
+// ContinueMove applies the options StopFirst and Force to the move that an earlier edit has started.
+func (c *Client) ContinueMove(ctx context.Context, g DeclaredGuest, o *DataOptions) (*DataResult, error) {
+	p, err := o.Contracts.declaredPair(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	if !p.moveIsDue() {
+		return nil, fmt.Errorf("no move of %s is in progress: edit the contract first, or specify --to HOST", g)
+	}
+	if err := p.requireReplace(); err != nil {
+		return nil, err
+	}
+	if err := p.checkStopFirst(o); err != nil {
+		return nil, err
+	}
+	if err := o.confirm(ctx, "This replaces the guest of %s.", g); err != nil {
+		return nil, err
+	}
+	result := &DataResult{Deployment: g.Deployment, Changed: true}
+	return result, c.awaitReplacement(ctx, p, result, o, func(now *guestPair) (Progress, error) {
+		if now.running() && now.current.UID == p.current.UID && !now.moveIsDue() {
+			return Progress{}, errReverted
+		}
+		return replacementOf(now, func(cc *v1alpha1.ComputeContract) bool { return cc.UID != p.current.UID })
+	})
+}
+
+func (p *guestPair) moveIsDue() bool {
+	if !p.running() || p.spec == nil {
+		return false
+	}
+	_, fields := p.reverted()
+	return p.next != nil || len(fields) > 0
+}
+
+// returnToPrevious aborts a move whose old guest has ended first. It requests such a guest again, with
+// the data of its last backup.
+func (c *Client) returnToPrevious(ctx context.Context, p *guestPair, o *DataOptions) (*DataResult, error) {
+	previous, edited := p.remembered().Previous, p.spec.DeepCopy()
+	fields := slices.Concat(revertHosts(edited, previous), revertGuest(edited, previous))
+	if edited.Data.From != previous.Backup { // Otherwise an earlier command has started this abort.
+		edited.Data.From, edited.Data.RestoreToken = previous.Backup, rand.Text()
+	}
+	if err := o.confirm(ctx, "The old guest of %s has ended. This ends the new guest, whose writes are lost, and requests one like the old guest with backup %s.",
+		p, ShortID(previous.Backup)); err != nil {
+		return nil, err
+	}
+	result, err := c.editContract(ctx, p.DeclaredGuest, edited, o)
+	if err != nil {
+		return nil, err
+	}
+	o.warnReverted(fields)
+	o.StopFirst = true
+	return result, c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) { return restoreOf(p, edited.Data) })
+}

@@ -1,0 +1,37 @@
+package backup
+
+import (
+	"context"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// prepare runs the script of data.prepare in a new guest, and waits for its end. It takes no lock, so
+// the old guest of a move keeps its backups meanwhile.
+func (p *pass) prepare(ctx context.Context) error {
+	if p.c.Spec.Prepare == "" || p.data().Prepared {
+		return nil
+	}
+	g, err := p.login(ctx)
+	if err != nil {
+		return err
+	}
+	if p.memory.failures == 0 { // A retry keeps showing the failure.
+		p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonRestoring, "data.prepare is running; `kubectl infra logs cc/"+p.c.Name+"` shows its output")
+	}
+	if err := p.confirm(ctx); err != nil {
+		return err
+	}
+	result, err := g.Prepare(ctx, p.c.Spec.Prepare)
+	if err != nil {
+		return err
+	}
+	if result.State != guest.Prepared {
+		return problemf(v1alpha1.ReasonPrepareFailed, "data.prepare failed: %.600s; see `kubectl infra logs cc/%s`, and correct the script", result.Message, p.c.Name)
+	}
+	p.data().Prepared = true
+	return nil
+}

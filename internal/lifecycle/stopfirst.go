@@ -1,0 +1,94 @@
+package lifecycle
+
+import (
+	"net"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Some guests cannot work beside the guest that they replace, because the host is full or the ports
+// are taken. The old guest then ends first, after its final backup has been read back. One status write
+// exchanges the two entries and remembers the old guest, so that an abort can request it again.
+
+// freesSlot reports whether the move proceeds without a new guest, which needs the old guest's slot.
+// It stays true if the request times out during a long backup.
+func (s step) freesSlot(r *result) bool {
+	switch {
+	case !compute.StopFirstRequested(r.current, r.replacement) || !compute.MayFreeSlot(r.current, r.replacement):
+		return false
+	case s.aborting() || s.paused || compute.Departing(r.current):
+		return false
+	}
+	return s.wantsMove(r) && s.Gate.Allowed
+}
+
+// stateWithoutHost applies while no host has started the new guest.
+func (s step) stateWithoutHost(r *result) moveState {
+	switch {
+	case compute.StopFirstRequested(r.current, r.replacement) && !s.resumed(r):
+		return moveResuming // The slot no longer helps, or is no longer required.
+	case compute.MayFreeSlot(r.current, r.replacement):
+		return moveHostFull
+	}
+	return moveWaitingForHost
+}
+
+// sharesPorts reports whether the new guest cannot pass its checks because the old guest holds its
+// ports. The guests of the local provider share the network of their machine.
+func (s step) sharesPorts(r *result) bool {
+	old, next := r.current, r.replacement
+	address := func(cc *v1alpha1.ComputeContract) string {
+		host, _, _ := net.SplitHostPort(cc.Status.Endpoint)
+		return host
+	}
+	held := compute.Data(old).ListeningPorts
+	taken := len(held) > 0 && sets.New(compute.Data(next).TakenPorts...).HasAll(held...)
+	return taken && address(old) == address(next) && len(s.Deployment.checksOf(s.name)) > 0
+}
+
+// endsFirst reports whether the old guest of a move ends now, before the new guest works.
+func (s step) endsFirst() bool {
+	if s.currentEnded() || !s.matches(s.replacementEntry, s.replacement) {
+		return false
+	}
+	r := &result{current: s.current, replacement: s.replacement, replacementEntry: s.replacementEntry, stale: s.stale(s.current)}
+	r.replaced = s.replacesOnChange(r)
+	return s.moveState(r) == moveEndingFirst
+}
+
+// previous returns the next value of status.data[].previous.
+func (s step) previous(remembered *v1alpha1.PreviousGuest) *v1alpha1.PreviousGuest {
+	switch {
+	case s.want != wantRequested || !s.hasData():
+		return nil
+	case inEffect(s.entry) && s.matches(s.entry, s.current) && s.serves(s.current):
+		return nil
+	}
+	return remembered
+}
+
+// describeSuccessor reports the rest of a move whose old guest has ended first.
+func (s step) describeSuccessor(r *result) {
+	if r.data.Previous == nil || r.move != nil {
+		return
+	}
+	const ended = "the old guest was ended first (`kubectl infra move --abort` requests it again); "
+	switch next := r.current; {
+	case next == nil:
+		r.move = moveAt(v1alpha1.ReasonRestoring, ended+"waiting for the new guest")
+	case next.Status.Receipt == nil:
+		r.move = moveAt(v1alpha1.ReasonRestoring, ended+"waiting for the new guest"+progressOf(next))
+	case !compute.Claimed(next):
+		r.move = moveAt(v1alpha1.ReasonRestoring, ended+"the new guest receives the data"+dataProblem(next, v1alpha1.ConditionRestored))
+		r.move.stuck = compute.DataFailure(next.Status.Conditions, v1alpha1.ConditionRestored) != nil
+	case promotedFailure(next) != "":
+		r.move = &moveReport{reason: v1alpha1.ReasonMoveFailed, message: ended + "the new guest failed: " + promotedFailure(next)}
+	case r.unmetChecks != nil && compute.Configured(next):
+		r.move = moveAt(v1alpha1.ReasonStarting, ended+"waiting for the checks of the new guest: "+r.unmetChecks.Message)
+	default:
+		r.move = moveAt(v1alpha1.ReasonStarting, ended+"waiting for the user data of the new guest"+dataProblem(next, v1alpha1.ConditionConfigured))
+	}
+}

@@ -1,0 +1,33 @@
+// Package annotation reads the values of annotations.
+package annotation
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Enabled reports whether a Boolean annotation is switched on. Earlier releases accepted any value
+// that is not empty, so only the usual words for false switch it off.
+func Enabled(value string) bool {
+	return !slices.Contains([]string{"", "false", "f", "no", "n", "off", "0"}, strings.ToLower(strings.TrimSpace(value)))
+}
+
+// FormatPorts returns a list of ports, separated by commas.
+func FormatPorts(ports []int32) string {
+	words := make([]string, len(ports))
+	for i, port := range ports {
+		words[i] = strconv.Itoa(int(port))
+	}
+	return strings.Join(words, ",")
+}
+
+// Ports reads the result of FormatPorts. It ignores entries that are not ports.
+func Ports(value string) (ports []int32) {
+	for word := range strings.SplitSeq(value, ",") {
+		if port, err := strconv.ParseUint(strings.TrimSpace(word), 10, 16); err == nil && port > 0 {
+			ports = append(ports, int32(port))
+		}
+	}
+	return ports
+}
