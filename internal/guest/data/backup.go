@@ -178,9 +178,6 @@ func (b *backup) paused(ctx context.Context, last *scan) (wire.Result, error) {
 	}
 	if err != nil {
 		result.Inconsistent = b.explain(err)
-		if b.request.MaxPause > 0 { // the error names the process that did not stop
-			result.Inconsistent = fmt.Sprintf("files changed, and the pause failed: %v", err)
-		}
 		err := last.finish(ctx)
 		result.Root = last.root
 		return result, err
@@ -245,7 +242,9 @@ var (
 
 // explain describes why a pause did not give a consistent backup.
 func (b *backup) explain(err error) string {
+	var notStopped *freeze.NotStoppedError
 	switch {
+	case errors.As(err, &notStopped): // it wraps ErrExpired, but names the processes
 	case errors.Is(err, freeze.ErrExpired):
 		return fmt.Sprintf("files changed for longer than the %g s pause; raise data.maxPauseSeconds", b.request.MaxPause.Seconds())
 	case errors.Is(err, errTooManyChanges):

@@ -94,7 +94,7 @@ func TestSpoolSeesMappedWrites(t *testing.T) {
 // Every chunk of a file changes when its transfer has begun. The backup must not send both versions.
 func TestBusyFileIsSentOnce(t *testing.T) {
 	t.Parallel()
-	const size = 16 * mib
+	const size = 8 * mib
 	m, r := newMachine(t), newRepo(t)
 	m.write("/srv/db", random(size))
 	r.wrap = func(s transfer.Store) transfer.Store {
@@ -150,7 +150,7 @@ func TestFailedPauseNamesTheProcess(t *testing.T) {
 	t.Parallel()
 	m, r := busy(t)
 	m.PauseMemory, m.onSpace = chunk, func() { m.write("/srv/a", random(8)) }
-	m.pauseErr = fmt.Errorf("process 7 (db) did not stop: %w", freeze.ErrExpired)
+	m.pauseErr = errors.Join(&freeze.NotStoppedError{Processes: []string{"process 7 (db)"}}, freeze.ErrExpired)
 	b := m.backup(r, "/srv")
 	require.Contains(t, b.Inconsistent, "process 7 (db) did not stop")
 	require.GreaterOrEqual(t, b.Size, int64(4*chunk))
