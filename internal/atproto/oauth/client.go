@@ -69,6 +69,9 @@ func (c Client) validate() error {
 	if u, err := url.Parse(c.ID); err != nil || u.Scheme != "https" || u.Host == "" || u.Port() != "" || len(u.Path) < 2 || u.RawQuery+u.Fragment != "" {
 		return fmt.Errorf("--client-id %q: must be an https URL with a path and without a port, such as https://example.com/infra-client.json", c.ID)
 	}
+	if c.KeyFile == "-" {
+		return errors.New("--oauth-client-key -: the key cannot be standard input or output: specify a file")
+	}
 	if c.KeyFile == "" {
 		return errors.New("--oauth-client-key is required with --client-id: specify the key file of kubectl infra oauth-client")
 	}

@@ -37,6 +37,9 @@ func newLogin(f *factory, s Streams) *cobra.Command {
 			if oauthClient.ID != "" || secret == "" {
 				f.takeOAuthKey(&oauthClient)
 			}
+			if file == "-" {
+				return usage(cmd, "invalid --file -: the login uses standard output, so specify a file")
+			}
 			ctx, where := cmd.Context(), file
 			save := func(session []byte) error { return saveSessionFile(file, session) }
 			if secret != "" {

@@ -35,6 +35,9 @@ func newSSHConfig(f *factory, s Streams) *cobra.Command {
 			if len(validation.IsDNS1123Label(name)) > 0 || strings.HasPrefix(name, ephemeralPrefix) {
 				return usage(cmd, "invalid --domain %q: use at most 63 lowercase letters, digits and hyphens, and do not start with %q", name, ephemeralPrefix)
 			}
+			if file == "-" {
+				return usage(cmd, "invalid --file -: the command edits the configuration in place, so specify a file")
+			}
 			path, err := sshConfigPath(file)
 			if err != nil {
 				return err

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/term"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
@@ -43,15 +44,16 @@ type backup struct {
 
 func (c *cli) newBackup() *cobra.Command {
 	return &cobra.Command{
-		Use:   "backup FILE",
+		Use:   "backup (FILE | -)",
 		Short: "Save the configuration, the credentials and the store in one file",
-		Long: "Save the configuration, the credentials, the Secrets and the store in one file. The service can keep running.\n\n" +
+		Long: "Save the configuration, the credentials, the Secrets and the store in one file. The service can keep running. " +
+			"Specify - to write to standard output.\n\n" +
 			"Anyone who has the file can use your account and log in to your guests. It does not contain guests' disks, the backups of guests' data, " +
 			"or an OAuth session.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := readBackup(args[0]); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("%s exists and is not a backup: choose another name", args[0])
+			if err := checkBackupTarget(args[0], cmd.OutOrStdout()); err != nil {
+				return err
 			}
 			config, file, err := c.readConfig()
 			if err != nil {
@@ -72,16 +74,41 @@ func (c *cli) newBackup() *cobra.Command {
 			if err := errors.Join(json.NewEncoder(compressor).Encode(b), compressor.Close()); err != nil {
 				return err
 			}
-			if err := installation.WritePrivate(args[0], data.Bytes()); err != nil {
+			messages, done := cmd.OutOrStdout(), "Saved the backup in "+args[0]
+			if args[0] == "-" {
+				messages, done = cmd.ErrOrStderr(), "Wrote the backup to standard output"
+				_, err = data.WriteTo(cmd.OutOrStdout())
+			} else {
+				err = installation.WritePrivate(args[0], data.Bytes())
+			}
+			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Saved the backup in %s. Keep it secret, and away from this machine.\n", args[0])
+			fmt.Fprintf(messages, "%s. Keep it secret, and away from this machine.\n", done)
 			if config.hasGuestBackups() {
-				fmt.Fprintf(cmd.OutOrStdout(), "It does not contain the backups of your guests' data. Copy %s separately.\n", config.backupDir())
+				fmt.Fprintf(messages, "It does not contain the backups of your guests' data. Copy %s separately.\n", config.backupDir())
 			}
 			return nil
 		},
 	}
+}
+
+// checkBackupTarget refuses a terminal, and a file that is not an earlier backup.
+func checkBackupTarget(path string, stdout io.Writer) error {
+	if path == "-" {
+		if f, ok := stdout.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+			return errors.New("standard output is a terminal: redirect it, or specify a file")
+		}
+		return nil
+	}
+	refusal := fmt.Errorf("%s exists and is not a backup: choose another name, or specify - for standard output", path)
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return refusal // Reading a pipe, such as /dev/stdout, would block.
+	}
+	if _, err := readBackup(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return refusal
+	}
+	return nil
 }
 
 // readFiles returns the files to back up.
@@ -109,6 +136,11 @@ func readBackup(path string) (*backup, error) {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // only read
+	return decodeBackup(f, path)
+}
+
+// decodeBackup is like readBackup for a stream. It uses path only in errors.
+func decodeBackup(f io.Reader, path string) (*backup, error) {
 	b := &backup{}
 	var data []byte
 	reader, err := gzip.NewReader(f)
@@ -132,13 +164,19 @@ func readBackup(path string) (*backup, error) {
 func (c *cli) newRestore() *cobra.Command {
 	var dataDir string
 	cmd := &cobra.Command{
-		Use:   "restore FILE",
+		Use:   "restore (FILE | -)",
 		Short: "Restore the store from a backup, on this machine or a new one",
-		Long: "Restore the store from a backup. Stop the service first. The configuration, credentials and Secrets are restored only if " +
+		Long: "Restore the store from a backup. Stop the service first. Specify - to read standard input. " +
+			"The configuration, credentials and Secrets are restored only if " +
 			"they are missing, and guests' disks and backups are never changed.\n\nThe previous embedded store is kept next to the new one. A database must be empty.",
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			b, err := readBackup(args[0])
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			var b *backup
+			if args[0] == "-" {
+				b, err = decodeBackup(cmd.InOrStdin(), "standard input")
+			} else {
+				b, err = readBackup(args[0])
+			}
 			if err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package standalone
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"os"
 
@@ -46,8 +47,13 @@ func (c *cli) newCommand() *cobra.Command {
 		Short: "Request or offer guests on one machine, without a cluster",
 		Long: "Run the API server, its store and the controllers as one service. Start with infra-apiserver standalone setup, which " +
 			"writes the configuration file. Guests keep running when the service stops.",
-		Args:              cobra.NoArgs,
-		PersistentPreRunE: func(*cobra.Command, []string) error { return apiserver.NewOptions().SetGlobals() },
+		Args: cobra.NoArgs,
+		PersistentPreRunE: func(*cobra.Command, []string) error {
+			if c.config == "-" {
+				return errors.New("--config -: the configuration cannot be standard input or output: specify a file")
+			}
+			return apiserver.NewOptions().SetGlobals()
+		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			config, err := c.load()
 			if err != nil {

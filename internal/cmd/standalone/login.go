@@ -76,7 +76,7 @@ func (o *loginOptions) login(cmd *cobra.Command, cli *cli, c *Config) (map[strin
 // first line of the given reader. Input from the terminal is not echoed.
 func (o *loginOptions) password(ctx context.Context, in io.Reader, prompt io.Writer) (string, error) {
 	read := func() ([]byte, error) { return bufio.NewReader(in).ReadBytes('\n') }
-	if f, ok := in.(*os.File); o.passwordFile != "" {
+	if f, ok := in.(*os.File); o.passwordFile != "" && o.passwordFile != "-" {
 		read = func() ([]byte, error) { return os.ReadFile(o.passwordFile) }
 	} else if ok && term.IsTerminal(int(f.Fd())) {
 		if state, err := term.GetState(int(f.Fd())); err == nil {
