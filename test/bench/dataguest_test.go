@@ -54,7 +54,7 @@ type backupSetup struct {
 	backupDir             string
 }
 
-func startBackupSetup(b *testing.B) *backupSetup {
+func startBackupSetup(b *testing.B, requesterFlags ...string) *backupSetup {
 	b.Helper()
 	s := &backupSetup{backupDir: b.TempDir()}
 	for port := firstGuestPort; port < endGuestPort; port++ {
@@ -77,7 +77,7 @@ func startBackupSetup(b *testing.B) *backupSetup {
 	offer := &hosting.ComputeOfferSpec{Provider: local.Name, Images: []hosting.OfferedImage{{Name: local.Image}}, Address: uplinkAddress, GuestsPerRequester: new(int32(10))}
 	s.twoInstallations = startTwoInstallations(b, offer, func(tenant string) []string {
 		return []string{"--local-guests-dir", dir, "--local-guests-for", tenant, "--local-guests-address", guestAddress}
-	}, "--backup-dir", s.backupDir)
+	}, append(requesterFlags, "--backup-dir", s.backupDir)...)
 	return s
 }
 

@@ -96,3 +96,15 @@ func TestClaimAndNamespacesAreNotPruned(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultBucketRequiresNoClaim(t *testing.T) {
+	d, claim := backupObjects(t, set(Values{}, "backups.s3SecretName", "bucket"))
+	pod := d.Spec.Template.Spec
+	if claim != nil || *d.Spec.Replicas != 2 {
+		t.Errorf("claim = %v, replicas = %d, want two replicas without a claim", claim, *d.Spec.Replicas)
+	}
+	dir, mount, volume := flagOf(pod.Containers[0], "backup-s3-config"), pod.Containers[0].VolumeMounts[0], pod.Volumes[0]
+	if dir != mount.MountPath || mount.Name != volume.Name || volume.Secret.SecretName != "bucket" {
+		t.Errorf("--backup-s3-config=%s, mount = %v, volume = %v, want the directory of the Secret", dir, mount, volume)
+	}
+}

@@ -31,7 +31,7 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 		"etcd.resources": map[string]any{"limits": map[string]any{"memory": "78Mi"}}, "externalEtcd.servers": "https://other:2379",
 		"certManager.enabled": true, "database.secretName": "other-database",
 		"backups.enabled": true, "backups.storage": "76Gi", "backups.storageClassName": "backup-class",
-		"backups.accessMode": "ReadWriteMany", "backups.existingClaim": "other-claim",
+		"backups.accessMode": "ReadWriteMany", "backups.existingClaim": "other-claim", "backups.s3SecretName": "other-bucket",
 		"kcp.enabled": true, "kcp.secretName": "other-kcp", "kcp.shardAllowedNames": []any{"shard-*", "root"},
 		"kcp.credentialsNamespace": "other-accounts", "kcp.sniCertificate": true,
 		"notify.secretName": "other-notify", "notify.format": "json", "notify.pingSecretName": "other-ping",

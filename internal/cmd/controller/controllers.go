@@ -56,6 +56,8 @@ type Market struct {
 	SecretsNamespace string
 	// BackupDir is the directory for the backups of guests' data. If it is empty, only backups in S3 work.
 	BackupDir string
+	// BackupS3Config is a directory whose files describe the default bucket for those backups.
+	BackupS3Config string
 	// AllowPrivateBackupStorage allows S3 servers at private addresses.
 	AllowPrivateBackupStorage bool
 	// GuestsDir is the data directory of the local provider. If it is empty, the provider is
@@ -102,7 +104,9 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&m.SecretsNamespace, "secrets-namespace", m.SecretsNamespace,
 		"requester: default namespace for a contract's Secret reference. With kcp, the namespace of the Secrets in each workspace.")
 	fs.StringVar(&m.BackupDir, "backup-dir", m.BackupDir, "requester: existing directory for the backups of guests' data. All replicas "+
-		"must share it. If empty, each contract that declares data requires a Secret with an S3 url.")
+		"must share it. If empty, each contract that declares data requires --backup-s3-config or a Secret with an S3 url.")
+	fs.StringVar(&m.BackupS3Config, "backup-s3-config", m.BackupS3Config, "requester: directory that describes the default S3 bucket for backups, with the files "+
+		"url, accessKeyID and secretAccessKey, and optionally region and ca.crt. Contracts that have backups in --backup-dir continue to use that directory.")
 	fs.BoolVar(&m.AllowPrivateBackupStorage, "allow-private-backup-storage", m.AllowPrivateBackupStorage,
 		"requester: also store backups on S3 servers at loopback, link-local and private addresses.")
 	fs.StringVar(&m.GuestsDir, "local-guests-dir", m.GuestsDir, "hosting: data directory of the local provider, which runs "+
@@ -139,6 +143,9 @@ func (o *Options) validateControllers() []error {
 		if !slices.Contains(known, c) {
 			errs = append(errs, fmt.Errorf("--controllers %q: must be one of %s", c, strings.Join(known, ", ")))
 		}
+	}
+	if strings.Contains(o.Market.BackupS3Config, "://") {
+		errs = append(errs, errors.New("--backup-s3-config is a URL: specify a directory with the files url, accessKeyID and secretAccessKey"))
 	}
 	if _, err := market.ParsePrice(o.Market.MaxPrice); err != nil {
 		errs = append(errs, fmt.Errorf("--max-price: %w", err))

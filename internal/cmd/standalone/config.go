@@ -21,6 +21,7 @@ type Config struct {
 	Account                string   `json:"account"`
 	DataDir                string   `json:"dataDir"`
 	BackupDir              string   `json:"backupDir,omitempty"`
+	BackupS3Config         string   `json:"backupS3Config,omitempty"`
 	Port                   int      `json:"port,omitempty"`
 	Database               string   `json:"database,omitempty"`
 	PLCURL                 string   `json:"plcURL,omitempty"`

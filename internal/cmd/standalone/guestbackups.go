@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	backupcontroller "socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
@@ -25,7 +28,7 @@ func (c *Config) backupDir() string {
 
 func (c *Config) hasGuestBackups() bool {
 	entries, _ := os.ReadDir(c.backupDir()) // the directory may not exist
-	return len(entries) > 0
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != storage.ReserveFile })
 }
 
 // validateBackupDir refuses directories that the service uses for something else. The restore command
@@ -46,9 +49,16 @@ func (c *Config) validateBackupDir() error {
 	return nil
 }
 
-// reportBackups reports the backup directory.
-func (s *status) reportBackups(r *report) {
+// reportBackups reports the default bucket and the backup directory.
+func (s *status) reportBackups(ctx context.Context, r *report) {
 	const label = "Backups"
+	if config := s.config.BackupS3Config; config != "" {
+		if url, err := backupcontroller.CheckS3Config(ctx, config); err != nil {
+			r.problem(label, "backupS3Config: %v", err)
+		} else {
+			r.line(label, "guests' data is backed up to %s", url)
+		}
+	}
 	dir := s.config.backupDir()
 	switch space, err := freespace.Of(dir); {
 	case errors.Is(err, fs.ErrNotExist) && s.config.BackupDir == "" && s.service().err != nil:
@@ -59,7 +69,9 @@ func (s *status) reportBackups(r *report) {
 		r.problem(label, "%s is not writable: check its owner, and that its disk is mounted read-write", dir)
 	case space.Usable() <= 0 && s.config.BackupDir != "": // reportDisk reports the data directory's disk
 		r.problem(label, "the disk of %s is full: delete files until more than %s is free", dir, units.FormatSize(space.Floor()))
-	default:
+	case s.config.BackupS3Config == "":
 		r.line(label, "guests' data is backed up to %s, where %s is free", dir, units.FormatSize(space.Free))
+	case s.config.hasGuestBackups():
+		r.line(label, "contracts that have backups in %s continue to use that directory, where %s is free", dir, units.FormatSize(space.Free))
 	}
 }

@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"bytes"
 	"maps"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
 func TestBackupDirMustNotMixWithOtherData(t *testing.T) {
@@ -67,4 +69,29 @@ func TestMissingBackupDirIsNotCreated(t *testing.T) {
 	require.Contains(t, m.needsAttention(), "Problem: "+dir+": no such file or directory: mount its volume")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	require.Contains(t, m.run("status"), "is backed up to "+dir)
+
+	m.edit("dataDir:", "backupS3Config: "+t.TempDir()+"\ndataDir:")
+	require.Contains(t, m.needsAttention(), "url is missing or empty")
+}
+
+func TestHyphenMeansStandardInputOrOutput(t *testing.T) {
+	m := newMachine(t)
+	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
+	m.start()
+	m.stop()
+	var stdout, stderr bytes.Buffer
+	run := func(args ...string) error {
+		cmd := (&cli{}).newCommand()
+		cmd.SetArgs(args)
+		cmd.SetOut(&stdout)
+		cmd.SetErr(&stderr)
+		return cmd.ExecuteContext(t.Context())
+	}
+	require.NoError(t, run("backup", "-", "--config", m.config))
+	require.Contains(t, stderr.String(), "Keep it secret")
+	require.NoError(t, m.do(t.Context(), &testbinary.Buffer{}, stdout.String(), "restore", "-"))
+	require.NoError(t, m.do(t.Context(), &testbinary.Buffer{}, m.pds.Accounts[0].Password+"\n", "login", "--password-file", "-"))
+	m.fails("standard input is damaged or not a backup", "restore", "-")
+	require.ErrorContains(t, run("kubeconfig", "--config", "-"), "specify a file")
+	require.NoFileExists(t, "-")
 }

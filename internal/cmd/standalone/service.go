@@ -161,6 +161,7 @@ func (c *Config) components() (installation.Components, error) {
 		}
 		private := c.AllowPrivateAddresses || c.Offer != nil && c.Offer.provider() == local.Name
 		controllers.Deployments, controllers.Requester = true, &requester.Rules{Bidders: r.Bidders, MaxPrice: price, AllowPrivate: private}
+		controllers.Backups.S3Config = c.BackupS3Config
 		controllers.Backups.AllowPrivate = c.AllowPrivateAddresses
 		roles = append(roles, "requested from "+describe(r.Bidders))
 	}

@@ -49,6 +49,9 @@ func (c *Config) validate() error {
 		p.add("dataDir %q: must be an absolute path", c.DataDir)
 	}
 	p.check("backupDir", c.validateBackupDir())
+	if c.BackupS3Config != "" && !filepath.IsAbs(c.BackupS3Config) { // The message omits the value, which can be a URL with keys.
+		p.add("backupS3Config: must be the absolute path of a directory with the files url, accessKeyID and secretAccessKey")
+	}
 	p = append(p, c.receivers().Validate("notify.urlFile", "notify.format", "notify.pingURLFile"))
 	if c.Port < 0 || c.Port > 65535 {
 		p.add("port %d: must be from 1 to 65535", c.Port)

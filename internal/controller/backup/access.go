@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 
+	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -32,4 +33,13 @@ func (p *pass) locate(ctx context.Context) (access, error) {
 	return access{}, problemf(v1alpha1.ReasonStorageUnavailable, "the final backup of %s cannot use %s; restore that Secret and "+
 		"the controller's permission to read it, or the guest ends without this backup after %.0f minutes: %v",
 		contractName(p.c), locationName(p.c), releaseTimeout.Minutes(), err)
+}
+
+// cache returns nil unless the task is a routine backup. Maintenance, restores and final backups verify
+// what the storage contains now.
+func (p *pass) cache() *repository.Cache {
+	if p.task == taskScheduledBackup || p.task == taskRequestedBackup {
+		return &p.downloads
+	}
+	return nil
 }

@@ -42,8 +42,10 @@ type Config struct {
 	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
 	Workspaces bool
 	// Directory contains the default location of each workspace. The controller does not create it. If it
-	// is empty, every contract needs a Secret with an S3 url.
+	// is empty, every contract needs S3Config or a Secret with an S3 url.
 	Directory string
+	// S3Config is an optional directory whose files describe the default bucket for new repositories.
+	S3Config string
 	// Secrets is the source of the Secrets that describe other locations. It may be nil.
 	Secrets Secrets
 	// AllowPrivateGuests and AllowPrivateStorage allow loopback, link-local and private addresses.
@@ -88,15 +90,16 @@ func New(c Config) (*Controller, error) {
 	RegisterMetrics()
 	ctrl := &Controller{api: api, factory: factory, runner: framework.NewRunner[Key]("infra_backup", workers, clock.RealClock{})}
 	places := &locations{
-		directory: c.Directory, secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
+		directory: c.Directory, s3Config: c.S3Config,
+		secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
 	}
 	login := guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: api, Clock: clock.RealClock{}, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder,
 		Guests:  checkedGuests{SSHGuests(login.Dial), c.Locks},
 		Storage: places, DirectoryLost: places.directoryLost,
-		DirectoryEmptied: func(workspace string) (bool, error) {
-			return places.directoryEmptied(workspace, api.informer.GetStore().List())
+		DirectoryEmptied: func(ctx context.Context, workspace string) (bool, error) {
+			return places.directoryEmptied(ctx, workspace, api.informer.GetStore().List())
 		},
 	})
 	return ctrl, nil

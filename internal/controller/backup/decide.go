@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -72,6 +73,8 @@ type memory struct {
 	maintenanceOwed bool
 	// full is true from a backup that did not fit until the next snapshot.
 	full bool
+	// noSpace is true if the storage had no space for the last task other than maintenance.
+	noSpace bool
 	// sizeBefore is the size of the repository before the first attempt of a move's or release's backup.
 	sizeBefore int64
 	// damage describes the damage that the last maintenance left in the repository.
@@ -220,6 +223,9 @@ func backoff(t task, err error, failures int, every time.Duration) time.Duration
 	limit := maxUrgentDelay
 	if t == taskScheduledBackup || t == taskInspect || errors.Is(err, errInconsistent) {
 		limit = min(every, maxRoutineDelay)
+	}
+	if t == taskScheduledBackup && errors.Is(err, storage.ErrNoSpace) {
+		limit = min(every, minMaintenanceInterval) // Each attempt is pruned, so the next one sends all its data again.
 	}
 	return min(time.Second<<min(failures-1, 16), limit)
 }

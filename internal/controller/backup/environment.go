@@ -84,7 +84,7 @@ type Environment struct {
 	DirectoryLost func(ctx context.Context, workspace string) (bool, error)
 	// DirectoryEmptied reports whether a workspace's default location is empty although a guest has
 	// backups there.
-	DirectoryEmptied func(workspace string) (bool, error)
+	DirectoryEmptied func(ctx context.Context, workspace string) (bool, error)
 	// Enqueue schedules a reconcile. Without it, a contract that waits for another one polls.
 	Enqueue func(Key)
 	// Recorder records Events. If it is nil, changes are only logged.

@@ -56,7 +56,7 @@ func locationName(c *v1alpha1.ComputeContract) string {
 	if ref := c.Spec.Backup.SecretRef; ref != nil {
 		return "the Secret " + ref.Name
 	}
-	return "the backup directory"
+	return "the backup directory or default bucket"
 }
 
 // explain returns the reason and the message for an error. An unknown error gets the fallback reason.
@@ -116,7 +116,7 @@ func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 
 // repositoryMissing is the problem of an empty repository for a contract that may have had backups.
 func (p *pass) repositoryMissing(evidence string) *problem {
-	location, remedy := "the backup directory", "set data.from to none"
+	location, remedy := locationName(p.c), "set data.from to none"
 	if p.c.Spec.Backup.SecretRef != nil {
 		location = locationName(p.c) + " (or the backup directory, if that Secret has no url)"
 	}

@@ -47,7 +47,9 @@ type Secrets interface {
 // locations implements Storage with a directory and with S3.
 type locations struct {
 	directory string
-	secrets   Secrets
+	// s3Config is Config.S3Config. It is read for each task, so that new keys apply without a restart.
+	s3Config string
+	secrets  Secrets
 	// passwords returns the default passwords of a workspace.
 	passwords func(ctx context.Context, workspace string) ([]string, error)
 	dialer    pdsnet.Dialer
@@ -55,7 +57,11 @@ type locations struct {
 }
 
 // settings is the content of a Secret.
-type settings struct{ password, url, accessKeyID, secretAccessKey, region, ca string }
+type settings struct {
+	password, url, accessKeyID, secretAccessKey, region, ca string
+	// trusted means that the operator has chosen the url, so its address can be private.
+	trusted bool
+}
 
 // Locate implements Storage.
 func (l *locations) Locate(ctx context.Context, workspace string, secret *v1alpha1.SecretReference) (storage.Backend, []string, error) {
@@ -75,11 +81,8 @@ func (l *locations) Locate(ctx context.Context, workspace string, secret *v1alph
 		bucket, err := l.bucket(s)
 		return bucket, passwords, err
 	}
-	if l.directory == "" {
-		return nil, nil, fmt.Errorf("%w: the controller has no --backup-dir (Helm: backups.enabled); ask your administrator for one, or name a Secret with an S3 url in spec.backups", storage.ErrInvalidLocation)
-	}
-	// The escaped name is one path element. The backend refuses the elements "." and "..".
-	return storage.Sub(storage.NewDirectory(l.directory), url.PathEscape(workspace)), passwords, nil
+	location, err := l.defaultLocation(workspace)
+	return location, passwords, err
 }
 
 // directoryLost implements Environment.DirectoryLost. Each imported key adds a default password.
@@ -88,22 +91,40 @@ func (l *locations) directoryLost(ctx context.Context, workspace string) (bool, 
 	if err != nil || len(passwords) < 2 {
 		return false, err
 	}
-	return l.isEmpty(workspace)
+	return l.isEmpty(ctx, workspace)
 }
 
 // directoryEmptied implements Environment.DirectoryEmptied, given the ComputeContracts of all workspaces.
-func (l *locations) directoryEmptied(workspace string, contracts []any) (bool, error) {
-	if !slices.ContainsFunc(contracts, func(o any) bool {
+func (l *locations) directoryEmptied(ctx context.Context, workspace string, contracts []any) (bool, error) {
+	var repositories []string
+	for _, o := range contracts {
 		c := o.(*v1alpha1.ComputeContract)
-		return framework.WorkspaceOf(c) == workspace && compute.DeclaresData(c) && c.Spec.Backup.SecretRef == nil && !compute.Ended(c) && len(compute.Data(c).Backups) > 0
-	}) {
-		return false, nil
+		if framework.WorkspaceOf(c) != workspace || !compute.DeclaresData(c) || compute.Ended(c) {
+			continue
+		}
+		if c.Spec.Backup.SecretRef == nil && len(compute.Data(c).Backups) > 0 {
+			repositories = append(repositories, c.Spec.Backup.Repository)
+		}
 	}
-	return l.isEmpty(workspace)
+	switch {
+	case len(repositories) == 0:
+		return false, nil
+	case l.s3Config != "": // The bucket can have repositories although the directory is gone, or the reverse.
+		return l.lacksAny(ctx, workspace, repositories)
+	}
+	return l.isEmpty(ctx, workspace)
 }
 
 // isEmpty reports whether a workspace's default location is missing or has no entries.
-func (l *locations) isEmpty(workspace string) (bool, error) {
+func (l *locations) isEmpty(ctx context.Context, workspace string) (bool, error) {
+	if l.s3Config != "" {
+		location, err := l.defaultLocation(workspace)
+		if err != nil {
+			return false, err
+		}
+		files, err := location.List(ctx, ".")
+		return len(files) == 0, err
+	}
 	entries, err := os.ReadDir(filepath.Join(l.directory, url.PathEscape(workspace)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
@@ -137,7 +158,7 @@ func (l *locations) read(ctx context.Context, workspace string, ref v1alpha1.Sec
 			return settings{}, fmt.Errorf("the key %s is missing or empty; the Secret needs %s, and for S3 also %s, %s and %s", key, keyPassword, keyURL, keyAccessKeyID, keySecretAccessKey)
 		}
 	}
-	return settings{value(keyPassword), value(keyURL), value(keyAccessKeyID), value(keySecretAccessKey), value(keyRegion), value(keyCA)}, nil
+	return settings{value(keyPassword), value(keyURL), value(keyAccessKeyID), value(keySecretAccessKey), value(keyRegion), value(keyCA), false}, nil
 }
 
 func (l *locations) bucket(s settings) (storage.Backend, error) {
@@ -145,18 +166,24 @@ func (l *locations) bucket(s settings) (storage.Backend, error) {
 	if found, ok := l.buckets.Get(s); ok {
 		return found.(storage.Backend), nil
 	}
+	bucket, err := l.newBucket(s)
+	if err == nil {
+		l.buckets.Add(s, bucket)
+	}
+	return bucket, err
+}
+
+func (l *locations) newBucket(s settings) (storage.Backend, error) {
 	config := storage.S3Config{URL: s.url, AccessKeyID: s.accessKeyID, SecretAccessKey: s.secretAccessKey, Region: s.region, Dial: l.dial}
+	if s.trusted {
+		config.Dial = pdsnet.NewDialer(true).DialContext
+	}
 	if s.ca != "" {
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM([]byte(s.ca)) {
 			return nil, fmt.Errorf("%w: the key %s contains no certificate in PEM format", storage.ErrInvalidLocation, keyCA)
 		}
 	}
-	bucket, err := storage.NewS3(config)
-	if err != nil {
-		return nil, err
-	}
-	l.buckets.Add(s, bucket)
-	return bucket, nil
+	return storage.NewS3(config)
 }
 
 func (l *locations) dial(ctx context.Context, network, address string) (net.Conn, error) {

@@ -107,8 +107,8 @@ func TestEmptiedDirectoryGivesNoEmptyGuest(t *testing.T) {
 	w := newWorld(t)
 	w.serve("other", "rows", func(c *v1alpha1.ComputeContract) { c.Spec.Backup.Repository = "other/db" })
 	l := &locations{directory: t.TempDir()}
-	w.r.DirectoryEmptied = func(string) (bool, error) {
-		return l.directoryEmptied(framework.DefaultWorkspace, []any{w.get("other")})
+	w.r.DirectoryEmptied = func(ctx context.Context, _ string) (bool, error) {
+		return l.directoryEmptied(ctx, framework.DefaultWorkspace, []any{w.get("other")})
 	}
 	w.create("again")
 	w.create("empty", from(v1alpha1.FromNone))

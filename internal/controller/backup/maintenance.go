@@ -8,8 +8,24 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
+
+// scheduleMaintenance makes maintenance due at once if a task has filled the storage, which other
+// contracts share, or has met new damage. The argument is the task's error.
+func (p *pass) scheduleMaintenance(err error) {
+	if p.task == taskMaintain || p.repo == nil {
+		return
+	}
+	m := p.memory
+	m.noSpace = errors.Is(err, storage.ErrNoSpace)
+	m.full = m.full || m.noSpace
+	newDamage := err == nil && m.damage == "" && p.repo.NeedsCheck()
+	if m.noSpace || newDamage {
+		m.maintenanceOwed, m.maintainedAt = true, time.Time{}
+	}
+}
 
 // maintain rereads a part of the repository and prunes it. Only damage is reported in the status. The
 // next backup reports any other problem of the storage.
@@ -23,7 +39,10 @@ func (p *pass) maintain(ctx context.Context) error {
 		return ctx.Err()
 	}
 	p.measure(operationMaintenance, &err)
-	m.maintainedAt, m.failedAt = p.Clock.Now(), time.Time{}
+	m.maintainedAt = p.Clock.Now()
+	if !m.noSpace { // Without its backoff, a backup that is too large would fill the storage again at once.
+		m.failedAt = time.Time{}
+	}
 	switch {
 	case errors.Is(err, repository.ErrDamaged):
 		m.repairOwed = m.repairOwed || m.damage == ""
@@ -41,8 +60,12 @@ func (p *pass) maintain(ctx context.Context) error {
 // checkAndPrune reports whether it has pruned. Nothing is pruned during a hold, or while another guest
 // may be restoring from the repository.
 func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
-	if err := p.open(ctx); err != nil || !p.owns() {
+	if err := p.open(ctx); err != nil || p.repo == nil {
 		return false, err
+	}
+	firstDidNotFit := p.memory.full && len(p.data().Backups) == 0
+	if !p.owns() && !firstDidNotFit {
+		return false, nil
 	}
 	damage := p.repo.Check(ctx)
 	if damage != nil && !errors.Is(damage, repository.ErrDamaged) || p.c.Spec.Backup.Paused || len(p.others()) > 0 {

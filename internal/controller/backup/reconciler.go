@@ -22,8 +22,9 @@ const pollInterval = 10 * time.Second
 // Reconciler runs the tasks of ComputeContracts. It may reconcile different keys concurrently.
 type Reconciler struct {
 	*Environment
-	running  running
-	memories sync.Map // Key → *memory, which only the key's reconcile uses
+	running   running
+	downloads repository.Cache
+	memories  sync.Map // Key → *memory, which only the key's reconcile uses
 }
 
 // NewReconciler returns a Reconciler that uses env.
@@ -177,6 +178,7 @@ func (p *pass) run(ctx context.Context) error {
 
 // conclude records the outcome of the task.
 func (p *pass) conclude(ctx context.Context, err error) {
+	p.scheduleMaintenance(err)
 	if !isFailure(err) {
 		if err == nil && p.task != taskMaintain && p.task != taskComparePorts {
 			// The storage check says nothing about the guest, which may have been accepted since.

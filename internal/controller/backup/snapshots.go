@@ -32,7 +32,7 @@ func (p *pass) openNamed(ctx context.Context, name string, open opener) (*reposi
 	if err != nil {
 		return nil, err
 	}
-	repo, err := open(ctx, storage.Sub(a.location, name), a.passwords, repository.Options{Clock: p.Clock, KeyCost: p.KeyCost})
+	repo, err := open(ctx, storage.Sub(a.location, name), a.passwords, repository.Options{Clock: p.Clock, KeyCost: p.KeyCost, Cache: p.cache()})
 	if err == nil && name == p.c.Spec.Backup.Repository {
 		p.memory.lastAccess = a
 	}
@@ -159,7 +159,7 @@ func (p *pass) checkEmpty(ctx context.Context) error {
 	}
 	// A deployment that was created again remembers no backups, but the other guests do.
 	if p.c.Spec.Backup.SecretRef == nil && p.DirectoryEmptied != nil {
-		emptied, err := p.DirectoryEmptied(p.key.Workspace)
+		emptied, err := p.DirectoryEmptied(ctx, p.key.Workspace)
 		if err != nil {
 			return fmt.Errorf("%w: %w", storage.ErrUnavailable, err)
 		}

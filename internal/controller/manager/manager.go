@@ -80,6 +80,8 @@ type Config struct {
 type Backups struct {
 	// Dir is an existing directory. If it is empty, each contract with data requires an S3 bucket.
 	Dir string
+	// S3Config is an optional directory whose files describe the default bucket.
+	S3Config string
 	// AllowPrivate allows S3 servers at loopback, link-local and private addresses.
 	AllowPrivate bool
 }
@@ -130,7 +132,8 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 		// The backup controller keeps its own number of workers, because each worker holds a transfer's buffers.
 		add(backup.New(backup.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets,
-			Directory: c.Backups.Dir, AllowPrivateStorage: c.Backups.AllowPrivate, AllowPrivateGuests: c.Requester.AllowPrivate, Locks: locks,
+			Directory: c.Backups.Dir, S3Config: c.Backups.S3Config,
+			AllowPrivateStorage: c.Backups.AllowPrivate, AllowPrivateGuests: c.Requester.AllowPrivate, Locks: locks,
 		}))
 	}
 	c.Providers.logWarnings(ctx)

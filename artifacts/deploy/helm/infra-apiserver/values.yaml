@@ -66,6 +66,9 @@ backups:
   accessMode: ReadWriteOnce
   # Name of a PersistentVolumeClaim to use instead of creating one. Set accessMode to its mode.
   existingClaim: ""
+  # Secret that describes the default S3 bucket, with the keys url, accessKeyID and secretAccessKey, and
+  # optionally region and ca.crt. Contracts that have backups on the volume continue to use the volume.
+  s3SecretName: ""
 notify:
   # Secret whose key url contains the URL that is notified of problems.
   secretName: ""

@@ -1,5 +1,13 @@
 {{- $backups := .Values.backups | default dict }}
 {{- $mode := $backups.accessMode | default "ReadWriteOnce" }}
+{{- if and .Values.controller.enabled $backups.s3SecretName (not $backups.enabled) }}
+{{- /* Without the volume, a contract whose backups are there would find none, and start empty. */}}
+{{- with lookup "v1" "PersistentVolumeClaim" .Release.Namespace ($backups.existingClaim | default "infra-backups") }}
+{{- if not .metadata.deletionTimestamp }}
+{{- fail (printf "backups.enabled false: the claim %s can contain backups that the bucket lacks; set backups.enabled, or copy the backups to the bucket and delete the claim" .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- if and .Values.controller.enabled $backups.enabled }}
 {{- /* The cluster would refuse to change the claim, but Helm would still change the controller. */}}
 {{- with lookup "v1" "PersistentVolumeClaim" .Release.Namespace ($backups.existingClaim | default "infra-backups") }}

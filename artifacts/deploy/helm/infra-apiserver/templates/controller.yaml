@@ -51,6 +51,9 @@ spec:
 {{- if $backups.enabled }}
         - --backup-dir=/var/lib/infra-backups
 {{- end }}
+{{- if $backups.s3SecretName }}
+        - --backup-s3-config=/etc/infra-backup-s3
+{{- end }}
 {{- if $gateway.enabled }}
         - --gateway-listen=:7480
 {{- with $gateway.trustedProxies }}
@@ -115,12 +118,17 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
-{{- if or $backups.enabled $kcp.enabled $notifies .Values.controller.extraVolumeMounts }}
+{{- if or $backups.enabled $backups.s3SecretName $kcp.enabled $notifies .Values.controller.extraVolumeMounts }}
         volumeMounts:
 {{- end }}
 {{- if $backups.enabled }}
         - mountPath: /var/lib/infra-backups
           name: infra-backups
+{{- end }}
+{{- if $backups.s3SecretName }}
+        - mountPath: /etc/infra-backup-s3
+          name: infra-backup-s3
+          readOnly: true
 {{- end }}
 {{- if $kcp.enabled }}
         - mountPath: /etc/kcp
@@ -182,13 +190,20 @@ spec:
         maxSkew: 1
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
-{{- if or $backups.enabled $kcp.enabled $notifies .Values.controller.extraVolumes }}
+{{- if or $backups.enabled $backups.s3SecretName $kcp.enabled $notifies .Values.controller.extraVolumes }}
       volumes:
 {{- end }}
 {{- if $backups.enabled }}
       - name: infra-backups
         persistentVolumeClaim:
           claimName: {{ $backups.existingClaim | default "infra-backups" | quote }}
+{{- end }}
+{{- with $backups.s3SecretName }}
+      # A missing Secret stops backups and restores. It must not stop the guests' heartbeats.
+      - name: infra-backup-s3
+        secret:
+          optional: true
+          secretName: {{ . | quote }}
 {{- end }}
 {{- if $kcp.enabled }}
       - name: kcp
