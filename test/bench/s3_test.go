@@ -37,18 +37,15 @@ func BenchmarkS3(b *testing.B) {
 	s.guestLink.unlimited(func() {
 		g := s.rent(b, "bucket")
 		g.fill(b, dirs, filesPerDir, fileSize)
-		for len(g.contract.Status.Data.Backups) < 10 {
-			require.NoError(b, g.backUp(b.Context()))
-		}
-		unchanged = downloads.during(func() { require.NoError(b, g.backUp(b.Context())) })
-
+		require.NoError(b, g.backUp(b.Context()))
 		for range 8 {
 			g.run(b, fmt.Sprintf("for f in $(find . -type f | shuf -n 200); do head -c %d /dev/urandom >$f; done", fileSize))
 			require.NoError(b, g.backUp(b.Context()))
 		}
-		require.NoError(b, g.backUp(b.Context()))
-		later := downloads.during(func() { require.NoError(b, g.backUp(b.Context())) })
-		b.Logf("After the incremental backups, an unchanged backup downloads %d bytes.", later)
+		// Each backup verifies the metadata that its predecessor has written.
+		first := downloads.during(func() { require.NoError(b, g.backUp(b.Context())) })
+		b.Logf("The first unchanged backup downloads %d bytes, and leaves %d snapshots.", first, len(g.contract.Status.Data.Backups))
+		unchanged = downloads.during(func() { require.NoError(b, g.backUp(b.Context())) })
 
 		digest, infras := g.run(b, digestScript), s.requester.client.SocialwebV1alpha1().Infras()
 		require.NoError(b, infras.Delete(b.Context(), g.infra, metav1.DeleteOptions{}))
