@@ -228,6 +228,7 @@ func TestPolicy(t *testing.T) {
 		"computecontracts/log": "get", "computecontracts/ssh": "create", "atprotorepos/guests": "get",
 		"atprotorepos/adopt": "create", "atprotorepos/release": "create", "atprotorepos/takeover": "create",
 		"computecontracts/backup": "create", "computecontracts/backupkey": "create",
+		"computecontracts/backupstorage": "create", "atprotorepos/undelete": "create",
 	} {
 		if !slices.Equal(got[name], []string{want}) {
 			t.Errorf("%s: %v, want %s", name, got[name], want)

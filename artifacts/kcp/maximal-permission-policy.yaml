@@ -34,14 +34,14 @@ rules:
 # A tenant controls the backups of its guests. The default password opens only its own workspace's
 # backups.
 - apiGroups: [socialweb.computer]
-  resources: [computecontracts/backup, computecontracts/backupkey]
+  resources: [computecontracts/backup, computecontracts/backupkey, computecontracts/backupstorage]
   verbs: [create]
 # A tenant recovers its own guests. Only the operator handles recovery keys.
 - apiGroups: [socialweb.computer]
   resources: [atprotorepos/guests]
   verbs: [get]
 - apiGroups: [socialweb.computer]
-  resources: [atprotorepos/adopt, atprotorepos/release, atprotorepos/takeover]
+  resources: [atprotorepos/adopt, atprotorepos/release, atprotorepos/takeover, atprotorepos/undelete]
   verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

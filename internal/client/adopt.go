@@ -58,10 +58,14 @@ func (c *Client) Adopt(ctx context.Context, contracts *Client, t Target, contrac
 	if s := orphan.Subject; !o.Force && s != nil && s.Record != "" && (d.Status.Record == nil || !orphan.For(d.Status.Record.URI, contract)) {
 		return fmt.Errorf("award %q was requested for contract %q of %s: adopt it there, or use --force", award, s.Contract, s.Record)
 	}
+	withdrawn, err := c.withdrawForOrphan(ctx, contracts, DeclaredGuest{d, contract})
+	if err != nil {
+		return err
+	}
 	if err := c.Recovery().Adopt(ctx, orphan.Repo, recovery.AdoptRequest{Award: award, Kind: t.Kind.Name, Name: t.Name, Contract: contract}); err != nil {
 		return err
 	}
-	if d.Spec.Contracts[i].State != v1alpha1.ContractRequested { // The contract is requested only after the adoption. An earlier request would rent a new guest.
+	if withdrawn || d.Spec.Contracts[i].State != v1alpha1.ContractRequested { // The contract is requested only after the adoption. An earlier request would rent a new guest.
 		patch := fmt.Appendf(nil, `{"spec":{"contracts":[{"name":%q,"state":"Requested"}]}}`, contract)
 		if _, err := c.Patch(ctx, t, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
 			return fmt.Errorf("the guest was adopted, but you must still run `kubectl infra request`: %w", err)
@@ -71,6 +75,32 @@ func (c *Client) Adopt(ctx context.Context, contracts *Client, t Target, contrac
 		return nil
 	}
 	return awaitAdopted(ctx, c, t, contract, award, o.Timeout)
+}
+
+// withdrawForOrphan stages a contract whose request only waits because its backups name an orphan.
+func (c *Client) withdrawForOrphan(ctx context.Context, contracts *Client, g DeclaredGuest) (bool, error) {
+	p, err := contracts.pair(ctx, g)
+	if err != nil || p.current == nil {
+		return false, err
+	}
+	if p.current.Status.Attempt != nil || compute.Reason(p.current, v1alpha1.ConditionRestored) != v1alpha1.ReasonUnknownGuest {
+		return false, nil
+	}
+	staged := p.spec.DeepCopy()
+	staged.State = v1alpha1.ContractStaged
+	if _, err := c.editContract(ctx, g, staged, &DataOptions{}); err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	err = poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+		d, err := c.Deployment(ctx, g.Deployment.Target)
+		return err == nil && !slices.ContainsFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == g.Contract }), err
+	})
+	if err != nil {
+		return false, fmt.Errorf("%s was staged, but its request has not ended; check that the controller runs, and run the command again: %w", g, err)
+	}
+	return true, nil
 }
 
 // awardOf returns the award of the orphan that was requested for a contract. It fails unless

@@ -60,6 +60,8 @@ func (k *KeptDisk) recordTarget() (t Target, ok bool) {
 func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string {
 	named, public := k.recordTarget()
 	switch {
+	case t == Target{Infras, k.Tombstone.Name}:
+		return k.Tombstone.Contract
 	case public && (named == t || d != nil && d.Status.Record != nil && d.Status.Record.URI == k.Subject.Record):
 		return k.Subject.Contract
 	case public || d == nil:
@@ -74,9 +76,12 @@ func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string 
 }
 
 // LastUse returns the deployment and the contract that last used the disk. Both are formatted as
-// command-line arguments. The boolean is false if the disk's deployment was private and is not in
-// the given list.
+// command-line arguments. The boolean is false if the disk's deployment was private, has no
+// tombstone, and is not in the given list.
 func (k *KeptDisk) LastUse(deployments []*Deployment) (name, contract string, known bool) {
+	if t := k.Tombstone; t.Name != "" {
+		return t.Name, t.Contract, true
+	}
 	for _, d := range deployments {
 		if d != nil && k.contractIn(d.Target, d, "") != "" {
 			return d.Arg(), k.contractIn(d.Target, d, ""), true

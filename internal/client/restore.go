@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -20,9 +21,10 @@ const latest = "latest"
 // BackupRef is a backup that the user has named.
 type BackupRef struct {
 	v1alpha1.BackupSource
-	// Source is the contract that has the backup. Its Deployment is nil if the Infra does not exist.
+	// Source is the contract that has the backup. For a deleted Infra, its Deployment is the manifest
+	// that was stored with the backups, or nil.
 	Source DeclaredGuest
-	// Backup is the backup's entry in the status. Its ID is empty if the status does not list the backup.
+	// Backup is the backup's entry in the list. Its ID is empty if no list has the backup.
 	Backup v1alpha1.Backup
 }
 
@@ -52,7 +54,7 @@ func ParseBackupRef(text string) (*BackupRef, error) {
 func IsLatest(text string) bool { return text == latest || strings.HasSuffix(text, "@"+latest) }
 
 // FindBackup is like ParseBackupRef, but also accepts the ID "latest", and checks the ID against the
-// status of the source. An ID without a source belongs to the contract "own", whose Deployment may be nil.
+// backups of the source. An ID without a source belongs to the contract "own", whose Deployment may be nil.
 func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string, o *DataOptions) (*BackupRef, error) {
 	parsed := text
 	if IsLatest(text) {
@@ -67,16 +69,11 @@ func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string,
 			return nil, err
 		}
 	}
-	var p *guestPair
-	var listed []v1alpha1.Backup
-	if r.Source.Deployment != nil {
-		if p, err = o.Contracts.pair(ctx, r.Source); err != nil {
-			return nil, err
-		}
-		listed = p.backups()
-	}
+	listed, complete, unread := o.Contracts.sourceBackups(ctx, r, strings.Contains(text, "/"))
 	matches := slices.DeleteFunc(slices.Clone(listed), func(b v1alpha1.Backup) bool { return !strings.HasPrefix(b.ID, r.ID) })
 	switch {
+	case IsLatest(text) && unread != nil:
+		return nil, fmt.Errorf("cannot resolve %q: %w", text, unread)
 	case IsLatest(text) && len(listed) == 0:
 		return nil, r.unknownLatest(text)
 	case IsLatest(text):
@@ -84,11 +81,11 @@ func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string,
 	case len(matches) == 1:
 		r.Backup = matches[0]
 	case len(matches) > 1:
-		return nil, fmt.Errorf("%d backups start with %s: specify more digits from kubectl infra backups %s -o wide", len(matches), r.ID, r.Source.args())
-	case p != nil && p.running() && len(listed) > 0 && len(listed) < v1alpha1.MaxListedBackups:
-		return nil, fmt.Errorf("%s has no backup %s, so nothing was changed: see kubectl infra backups %s", r.Source, r.ID, r.Source.args())
+		return nil, fmt.Errorf("%d backups start with %s: specify more digits from kubectl infra backups %s -o wide", len(matches), r.ID, r.sourceName())
+	case complete && len(listed) > 0:
+		return nil, fmt.Errorf("%s has no backup %s, so nothing was changed: see kubectl infra backups %[1]s", r.sourceName(), r.ID)
 	default:
-		o.Warn("no status lists the backup " + r.Value() + ", so only the controller can check that it exists")
+		o.Warn("no list has the backup " + r.Value() + ", so only the controller can check that it exists")
 	}
 	if r.Backup.Inconsistent {
 		o.Warn("the backup " + ShortID(r.ID) + " is inconsistent, because files changed while it was taken")
@@ -96,7 +93,51 @@ func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string,
 	return r, nil
 }
 
-// unknownLatest returns the error for the ID "latest" if no status lists a backup of the source.
+func (r *BackupRef) sourceName() string {
+	if r.Repository == "" {
+		return r.Source.Repository()
+	}
+	return r.Repository
+}
+
+// sourceBackups returns the backups of a reference's source, and reports whether those are all. It reads
+// the storage unless a running guest lists them. For a deleted Infra, it also completes the reference.
+func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, hasContract bool) (listed []v1alpha1.Backup, complete bool, err error) {
+	var repo BackupRepository
+	switch name, contract, _ := strings.Cut(r.Repository, "/"); {
+	case r.Source.Deployment != nil:
+		p, err := c.pair(ctx, r.Source)
+		if err != nil {
+			return nil, false, err
+		}
+		if listed = p.backups(); p.running() && len(listed) > 0 && len(listed) < v1alpha1.MaxListedBackups {
+			return listed, true, nil
+		}
+		repo = r.Source.BackupRepository()
+	case name == "":
+		return nil, false, nil
+	default:
+		if !hasContract {
+			contract = ""
+		}
+		if repo, err = c.FindRepository(ctx, recovery.BackupQuery{Name: name, Contract: contract}); err != nil {
+			return nil, false, err
+		}
+		r.Repository = repo.String()
+	}
+	answer, err := c.Recovery().QueryBackups(ctx, repo.BackupQuery)
+	switch {
+	case IsRefused(err) && len(listed) > 0: // An older server or role has only the status.
+		return listed, false, nil
+	case err != nil:
+		return listed, false, err
+	case r.Source.Deployment == nil && answer.Manifest != nil:
+		r.Source = DeclaredGuest{AsDeployment(answer.Manifest), repo.Contract}
+	}
+	return answer.Backups, len(answer.Backups) < recovery.MaxAnsweredBackups, nil
+}
+
+// unknownLatest returns the error for the ID "latest" if the source has no backup.
 func (r *BackupRef) unknownLatest(text string) error {
 	name, _, _ := strings.Cut(r.Repository, "/")
 	switch {
@@ -105,8 +146,7 @@ func (r *BackupRef) unknownLatest(text string) error {
 	case name == "":
 		return fmt.Errorf("%q names no guest: use NAME[/CONTRACT]@latest", text)
 	}
-	return fmt.Errorf("cannot resolve %q, because infra %s does not exist: check the name with kubectl infra list; if the guest was deleted, "+
-		"its backups are kept, so create it again with the same names and paths to restore the newest one, or specify an ID from restic snapshots", text, name)
+	return fmt.Errorf("cannot resolve %q, because infra %s does not exist and has left no backups: check the name with kubectl infra backups", text, name)
 }
 
 // backupSource returns the contract whose repository a reference names. If the user has omitted the

@@ -4,16 +4,19 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -35,6 +38,8 @@ type UndeleteOptions struct {
 	Award string
 	// Replace allows ending the contract's current guest.
 	Replace bool
+	// NoWait returns as soon as the guest has been requested.
+	NoWait bool
 	// Messages receives warnings and progress messages.
 	Messages io.Writer
 	Clock    clock.PassiveClock
@@ -44,15 +49,47 @@ type UndeleteOptions struct {
 type undeletion struct {
 	UndeleteOptions
 	client *Client
+	// siblings lists the awards of the other guests that the same deletion has ended.
+	siblings []string
+	// replaced is the award of the guest that Replace has ended.
+	replaced string
 }
 
-// Undelete restores a guest from a kept disk, and waits until the guest is deployed. It returns the
-// deployment and the contract that received the guest. They can differ from the deployment and the
-// contract in the options.
-func (c *Client) Undelete(ctx context.Context, o UndeleteOptions) (t Target, contract string, err error) {
+// Undelete restores a guest from a kept disk, or all guests of a deleted Infra, and waits until they are
+// deployed. It returns the deployment and the contracts that received a guest, even with an error. They
+// can differ from the deployment and the contract in the options.
+func (c *Client) Undelete(ctx context.Context, o UndeleteOptions) (t Target, contracts []string, err error) {
 	u := &undeletion{UndeleteOptions: o, client: c}
-	err = u.run(ctx)
-	return u.Target, u.Contract, err
+	if err = u.run(ctx); err == nil {
+		contracts = []string{u.Contract}
+	} else if u.replaced != "" {
+		err = fmt.Errorf("%w; %s", err, u.undoReplace(ctx))
+	}
+	for _, o.Award = range u.siblings {
+		_, more, failed := c.Undelete(ctx, o)
+		contracts, err = append(contracts, more...), errors.Join(err, failed)
+	}
+	return u.Target, contracts, err
+}
+
+// undoReplace undeletes the guest that a failed undelete has ended, and describes the outcome.
+func (u *undeletion) undoReplace(ctx context.Context) string {
+	remedy := fmt.Sprintf("to bring the replaced guest back, run `kubectl infra undelete %s %s --award %s --replace`", u.Target.Arg(), u.Contract, u.replaced)
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return remedy
+	}
+	if ctx.Err() != nil { // The failure was a timeout.
+		ctx = context.WithoutCancel(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
+	defer cancel()
+	fmt.Fprintln(u.Messages, "The undelete has failed, so the guest that it ended is being undeleted")
+	undo := &undeletion{UndeleteOptions: u.UndeleteOptions, client: u.client}
+	undo.Award = u.replaced
+	if err := undo.run(ctx); err != nil {
+		return fmt.Sprintf("%s, which has just failed: %v", remedy, err)
+	}
+	return "the contract has its previous guest again"
 }
 
 // AmbiguousDiskError means that an undelete requires --award to choose among kept disks.
@@ -72,7 +109,7 @@ func (e *AmbiguousDiskError) Error() string {
 		if len(e.Disks) == 1 {
 			award = e.Disks[0].Key
 		}
-		return fmt.Sprintf("no kept disk matches %s, but the disk of a deleted private deployment has no name: "+
+		return fmt.Sprintf("no kept disk matches %s, but some disks have lost their names: "+
 			"check the list, and choose one with --award, as in `kubectl infra undelete %[1]s --award %s`", e.selection, award)
 	}
 	return fmt.Sprintf("%d kept disks match %s: choose one with --award", len(e.Disks), e.selection)
@@ -126,19 +163,57 @@ func (u *undeletion) run(ctx context.Context) error {
 			return err
 		}
 	}
+	return u.bind(ctx, d, disk)
+}
+
+// bind gives the disk to the contract. A dry run comes first, so that a refusal leaves the deployment unchanged.
+func (u *undeletion) bind(ctx context.Context, d *Deployment, disk *KeptDisk) error {
+	api, subresource := u.client.Recovery(), recovery.SubresourceUndelete
 	request := recovery.AdoptRequest{Award: disk.Key, Kind: u.Target.Kind.Name, Name: u.Target.Name, Contract: u.Contract, DryRun: true}
-	if _, err := u.client.Recovery().Undelete(ctx, disk.repo, request); err != nil { // A dry run comes first, so that a refusal leaves the deployment unchanged.
-		return err
+	response, err := api.Undelete(ctx, disk.repo, subresource, request)
+	if refusal := err; IsRefused(refusal) { // An administrator requires no tombstone.
+		subresource = recovery.SubresourceAdopt
+		if response, err = api.Undelete(ctx, disk.repo, subresource, request); IsRefused(err) && !IsNotServed(refusal) {
+			return refusal
+		}
 	}
-	if err := u.prepareContract(ctx, d, disk); err != nil {
-		return err
+	switch {
+	case err != nil:
+	case response.Manifest != nil && d == nil:
+		err = u.restoreInfra(ctx, response.Manifest)
+	case response.Manifest != nil && d.Declared(u.Contract) == nil:
+		err = u.restoreContract(ctx, &response.Manifest.Spec)
+	default:
+		err = u.prepareContract(ctx, d, disk)
 	}
-	request.DryRun = false
-	name, err := u.client.Recovery().Undelete(ctx, disk.repo, request)
 	if err != nil {
 		return err
 	}
-	return u.finish(ctx, name)
+	request.DryRun = false
+	if response, err = api.Undelete(ctx, disk.repo, subresource, request); err != nil {
+		return err
+	}
+	return u.finish(ctx, response.ComputeContract)
+}
+
+// interrupted returns the award of a guest that an earlier command has undeleted without requesting
+// its contract. The list of kept disks no longer contains that award.
+func (u *undeletion) interrupted(ctx context.Context, d *Deployment) string {
+	list, err := u.client.API.ComputeContracts().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return "" // The search for the disk reports an outage.
+	}
+	for i := range list.Items {
+		cc := &list.Items[i]
+		c := d.Declared(cc.Labels[v1alpha1.LabelContract])
+		waits := c != nil && c.State == v1alpha1.ContractStaged && c.Name == cmp.Or(u.Contract, c.Name)
+		undeleted := compute.AttemptOpen(cc) && cc.Status.Attempt.Undelete != nil && !cc.Spec.Release
+		if waits && undeleted && metav1.IsControlledBy(cc, d.Meta) {
+			u.Contract = c.Name
+			return recovery.KeyOf(cc.Status.Attempt)
+		}
+	}
+	return ""
 }
 
 // holder checks whether an earlier undelete has already assigned the disk to the contract's
@@ -165,6 +240,9 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 	if err := u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractRequested}); err != nil {
 		return fmt.Errorf("the guest is being undeleted, but you must still run `kubectl infra request %s %s`: %w", u.Target.Arg(), u.Contract, err)
 	}
+	if u.NoWait {
+		return nil
+	}
 	if err := u.awaitGuest(ctx, name); err != nil {
 		return err
 	}
@@ -181,6 +259,9 @@ func (u *undeletion) findDisk(ctx context.Context) (d *Deployment, disk *KeptDis
 	if d, err = u.settled(ctx); err != nil {
 		return nil, nil, err
 	}
+	if d != nil && u.Award == "" {
+		u.Award = u.interrupted(ctx, d)
+	}
 	if err := u.settleOwner(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -191,12 +272,13 @@ func (u *undeletion) findDisk(ctx context.Context) (d *Deployment, disk *KeptDis
 		}
 		private = slices.DeleteFunc(slices.Clone(matches), func(disk KeptDisk) bool {
 			_, public := disk.recordTarget()
-			return public
+			return public || disk.Tombstone.Name != ""
 		})
 		matches = slices.DeleteFunc(matches, func(disk KeptDisk) bool {
 			contract := disk.contractIn(u.Target, d, u.Contract)
 			return u.Award == "" && (contract == "" || u.Contract != "" && contract != u.Contract)
 		})
+		matches, u.siblings = lastDeletion(d, matches)
 		return len(matches) != 1 || matches[0].State != recovery.DiskEnding, nil
 	})
 	what := strings.TrimSuffix(u.Target.Arg()+" "+u.Contract, " ")
@@ -262,6 +344,7 @@ func (u *undeletion) prepareContract(ctx context.Context, d *Deployment, disk *K
 	if err := u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractStaged}); err != nil {
 		return err
 	}
+	u.replaced = first(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == u.Contract }).Award
 	_, err := u.settled(ctx)
 	return err
 }

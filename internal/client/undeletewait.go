@@ -114,7 +114,8 @@ func (u *undeletion) awaitGuest(ctx context.Context, name string) error {
 		case err != nil:
 			return false, err
 		case cc.Status.Phase.Finished():
-			return false, errors.New(cc.Status.Message)
+			// If the contract stayed Requested, its replace policy would rent a new guest.
+			return false, errors.Join(errors.New(cc.Status.Message), u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractStaged}))
 		case cc.Status.Phase != v1alpha1.ComputeHeld:
 			return false, nil
 		}

@@ -69,6 +69,8 @@ func (s *Server) act(request *http.Request, r *ActionRequest) (result *Result, e
 	switch verb := request.PathValue("verb"); verb {
 	case "suspend", "resume":
 		result, err = s.suspend(ctx, r, verb == "suspend")
+	case "undelete":
+		result, err = s.undelete(ctx, r)
 	default:
 		result, err = s.actOnGuest(ctx, verb, r)
 	}
@@ -178,6 +180,9 @@ func (s *Server) backups(r *http.Request) (*Backups, error) {
 		b.Actions = append(b.Actions, s.opts.action(g, "abort", ""))
 	}
 	list, err := s.opts.Contracts.FailFast().Backups(ctx, g.declared())
+	if err == nil && g.d.PhaseOf(g.Contract) != v1alpha1.ContractPhaseDeployed { // Only a guest keeps the status current.
+		list, err = s.opts.Contracts.FailFast().StoredBackups(ctx, g.declared().BackupRepository())
+	}
 	switch {
 	case err != nil && explain(err).status != http.StatusUnprocessableEntity:
 		return nil, err

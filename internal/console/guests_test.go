@@ -114,6 +114,16 @@ func testLifecycle(t *testing.T, p *page) {
 	})
 	require.Contains(t, fmt.Sprint(p.status.Notes), "the ended guest web")
 	require.Contains(t, fetch(t, opened), errNotOpen.Message)
+
+	var undelete Action
+	for _, a := range p.status.Notes[len(p.status.Notes)-1].Actions {
+		if a.Label == "Undelete web" {
+			undelete = a
+		}
+	}
+	p.fails(422, "reload the page", "/api/actions/undelete", ActionRequest{Key: undelete.Key})
+	p.must("/api/actions/undelete", ActionRequest{Key: undelete.Key, Value: undelete.Value}, &Result{})
+	p.awaitState(row.Key, "Running")
 }
 
 // fetch gets a page of an opened port as a browser does, which resolves RANDOM.localhost by itself.

@@ -60,7 +60,8 @@ type Problem struct {
 	// Remedy states the deadline, and what to do.
 	Remedy string `json:"remedy,omitempty"`
 	// Command is a command to copy. It never contains text from the message.
-	Command string `json:"command,omitempty"`
+	Command string   `json:"command,omitempty"`
+	Actions []Action `json:"actions,omitempty"`
 }
 
 // GuestRow is a row of the table of guests. The page sorts the rows by Group, and then by Key.
@@ -90,7 +91,7 @@ type GuestRow struct {
 // Action is a button. If the action has a Warning, an Input or a Confirm, the page opens a dialog
 // first. The page then posts an ActionRequest to /api/actions/VERB.
 type Action struct {
-	// Verb is start, stop, restart, delete, open, close, backup, restore, move, abort, suspend or resume.
+	// Verb is start, stop, restart, delete, undelete, open, close, backup, restore, move, abort, suspend or resume.
 	Verb  string `json:"verb"`
 	Label string `json:"label"`
 	// Title is the dialog's title, which names the guest.

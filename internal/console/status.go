@@ -85,5 +85,7 @@ func (h *hub) keptNotes() []Problem {
 	if count > 1 {
 		title, message = fmt.Sprintf("Hosts keep the disks of %d ended guests", count), "You can bring the guests back. The disk of "+name+" is deleted first, at "
 	}
-	return []Problem{callout("kept", title, message+timeText(first.KeptUntil)+".", h.command("undelete"))}
+	note := callout("kept", title, message+timeText(first.KeptUntil)+".", h.command("undelete"))
+	note.Actions = h.undeleteActions()
+	return []Problem{note}
 }

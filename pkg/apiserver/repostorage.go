@@ -126,6 +126,10 @@ func (s *repoStorage) Run(ctx context.Context, loopback *restclient.Config) erro
 		return nil
 	})
 	g.Go(func() error { return manager.Run(ctx) })
+	g.Go(func() error {
+		s.recovery.ExpireTombstones(ctx)
+		return nil
+	})
 	if watcher != nil {
 		g.Go(func() error {
 			watcher.Run(ctx)

@@ -101,6 +101,9 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 		return err
 	}
 	infra.Admit, einfra.Admit = admit, admit
+	if storage, ok := c.extra.Storage.(*repoStorage); ok && c.extra.ComputeContracts {
+		infra.BeforeUpdate = storage.recovery.KeepTombstone
+	}
 	infra.EndedGuests, einfra.EndedGuests = warner.Deployment, warner.Deployment
 	infras.EndedGuests, ephemeral.EndedGuests = warner.Collection, warner.Collection
 	kinds := []registry.Kind{infra, einfra, infras, ephemeral}

@@ -61,6 +61,21 @@ func (v *admissionResult) beforeUpdate(next rest.ValidateObjectUpdateFunc) rest.
 	}
 }
 
+// withBeforeUpdate returns a function that validates an update and then calls Kind.BeforeUpdate.
+func (k Kind) withBeforeUpdate(validate rest.ValidateObjectUpdateFunc, o *metav1.UpdateOptions) rest.ValidateObjectUpdateFunc {
+	if k.BeforeUpdate == nil || len(o.DryRun) > 0 {
+		return validate
+	}
+	return func(ctx context.Context, obj, old runtime.Object) error {
+		if validate != nil {
+			if err := validate(ctx, obj, old); err != nil {
+				return err
+			}
+		}
+		return k.BeforeUpdate(ctx, obj, old)
+	}
+}
+
 // Update implements part of rest.StandardStorage.
 func (r *REST) Update(ctx context.Context, name string, info rest.UpdatedObjectInfo, create rest.ValidateObjectFunc, update rest.ValidateObjectUpdateFunc, forceCreate bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
 	ctx, v := r.kind.withAdmission(ctx)
@@ -72,7 +87,7 @@ func (r *REST) Update(ctx context.Context, name string, info rest.UpdatedObjectI
 		}
 		return create(ctx, obj)
 	}
-	out, created, err := r.updateAndWarn(ctx, name, info, remember, update, forceCreate, o)
+	out, created, err := r.updateAndWarn(ctx, name, info, remember, r.kind.withBeforeUpdate(update, o), forceCreate, o)
 	// Skip dry runs, because their result lacks the fields that the storage fills in.
 	if err == nil && created && r.kind.Created != nil && len(o.DryRun) == 0 {
 		for _, w := range r.kind.Created(sent, out) {

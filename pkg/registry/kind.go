@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/apiserver/pkg/registry/rest"
 )
 
 // Kind contains the settings and functions that are specific to one API kind. All kinds share one
@@ -67,6 +68,10 @@ type Kind struct {
 	// EndedGuests returns a warning for each guest that is ended by an update or a deletion. It is
 	// also called for dry runs. EndedGuests may be nil.
 	EndedGuests func(ctx context.Context, change Change) []string
+
+	// BeforeUpdate is called just before a valid update of the object or its status is stored. An error
+	// cancels the update. It is not called for dry runs, and it may be nil.
+	BeforeUpdate rest.ValidateObjectUpdateFunc
 
 	// Finalizers are added to every new object.
 	Finalizers []string

@@ -46,7 +46,10 @@ func (statusStrategy) WarningsOnUpdate(context.Context, runtime.Object, runtime.
 
 // StatusREST serves get, update and patch for the status subresource of a kind. It uses the main
 // resource's store with the status strategy.
-type StatusREST struct{ store *genericregistry.Store }
+type StatusREST struct {
+	store *genericregistry.Store
+	kind  *Kind
+}
 
 var (
 	_ rest.Patcher             = (*StatusREST)(nil)
@@ -58,7 +61,7 @@ func newStatusREST(main *genericregistry.Store, s strategy) *StatusREST {
 	store := *main
 	store.UpdateStrategy = statusStrategy{s}
 	store.ResetFieldsStrategy = statusStrategy{s}
-	return &StatusREST{&store}
+	return &StatusREST{&store, &s.kind}
 }
 
 // New implements rest.Storage.
@@ -75,7 +78,7 @@ func (r *StatusREST) Get(ctx context.Context, name string, o *metav1.GetOptions)
 
 // Update implements rest.Updater. It never creates an object, not even for a server-side apply.
 func (r *StatusREST) Update(ctx context.Context, name string, obj rest.UpdatedObjectInfo, create rest.ValidateObjectFunc, update rest.ValidateObjectUpdateFunc, _ bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
-	return r.store.Update(ctx, name, obj, create, update, false, o)
+	return r.store.Update(ctx, name, obj, create, r.kind.withBeforeUpdate(update, o), false, o)
 }
 
 // GetResetFields implements rest.ResetFieldsStrategy.

@@ -102,8 +102,8 @@ func TestWarningsDescribeTheFateOfData(t *testing.T) {
 	require.Contains(t, warning(edit("", `"from":"bbbbbbbb",`)), "is replaced (the new guest starts from backup bbbbbbbb, without later changes)")
 	require.Contains(t, warning(edit("", `"from":"none",`)), "starts without data")
 	require.Contains(t, warning(edit(`"image":"other",`, "")), "move to the new guest")
-	for _, r := range []request{deletionOf(path), deletionOf(contract)} {
-		require.Equal(t, strings.Replace(keptWarning("db"), "ends,", "ends (a final backup is attempted first; backups are kept),", 1), warning(r))
+	for want, r := range map[string]request{deletedWarning("db"): deletionOf(path), keptWarning("db"): deletionOf(contract)} {
+		require.Equal(t, strings.Replace(want, "ends,", "ends (a final backup is attempted first; backups are kept),", 1), warning(r))
 	}
 	e.merge(t, contract+"/status", `{"status":{"conditions":[{"type":"BackedUp","status":"False","reason":"PathMissing",`+
 		`"message":"the backup lacks /srv","lastTransitionTime":"2030-01-01T00:00:00Z"}]}}`)

@@ -55,6 +55,12 @@ func keptWarning(deployment string) string {
 		`kubectl infra undelete %[1]s vm --award %s-vm-1`, deployment, strings.TrimPrefix(deployment, "einf/"))
 }
 
+// deletedWarning is like keptWarning, for the deletion of a whole Infra.
+func deletedWarning(name string) string {
+	text, _, _ := strings.Cut(keptWarning(name), " vm --award")
+	return text
+}
+
 func TestWritesToDeploymentsWarnAboutEndedGuests(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -79,11 +85,15 @@ func TestWritesToDeploymentsWarnAboutEndedGuests(t *testing.T) {
 			e.requireWarnings(t, c.write)
 			continue
 		}
-		e.requireWarnings(t, c.write, keptWarning(name))
+		want := keptWarning(name)
+		if c.write.method == http.MethodDelete {
+			want = deletedWarning(name)
+		}
+		e.requireWarnings(t, c.write, want)
 		// The previous write has already begun to end the guest, so the deletion gets no warning.
 		e.requireWarnings(t, deletionOf(infras+"/"+name))
 	}
-	e.requireWarnings(t, deletionOf(e.withGuest(t, "Infra", "retained", `"record":{"repoRef":{"name":"main"},"deletionPolicy":"Retain"},`+heldSpec)), keptWarning("retained"))
+	e.requireWarnings(t, deletionOf(e.withGuest(t, "Infra", "retained", `"record":{"repoRef":{"name":"main"},"deletionPolicy":"Retain"},`+heldSpec)), deletedWarning("retained"))
 
 	job := e.withGuest(t, "EphemeralInfra", "job", heldSpec)
 	e.requireWarnings(t, patchOf(job, `{"spec":{"ttlSeconds":60}}`)) // The deadline does not move.
@@ -193,8 +203,8 @@ func TestCascadingDeletionsWarn(t *testing.T) {
 	e.withGuest(t, "Infra", "a", heldSpec)
 	e.withGuest(t, "Infra", "b", `"private":true,`+heldSpec)
 	require.Empty(t, guestWarnings(t, e.must(t, deletionOf(collections+"/c?dryRun=All&propagationPolicy=Orphan"))))
-	e.requireWarnings(t, deletionOf(collections+"/c"), keptWarning("child"))
-	e.requireWarnings(t, deletionOf(infras+"?fieldSelector=metadata.name!%3Dchild"), keptWarning("a"), keptWarning("b"))
+	e.requireWarnings(t, deletionOf(collections+"/c"), deletedWarning("child"))
+	e.requireWarnings(t, deletionOf(infras+"?fieldSelector=metadata.name!%3Dchild"), deletedWarning("a"), deletedWarning("b"))
 }
 
 // If a response has too many warnings, the generic API server truncates each of them. In this test,

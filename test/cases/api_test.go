@@ -53,6 +53,7 @@ func TestDiscovery(t *testing.T) {
 		"atprotorepos/evidence": "[create]", "atprotorepos/guests": "[get]", "atprotorepos/takeover": "[create]",
 		"atprotorepos/adopt": "[create]", "atprotorepos/release": "[create]", "computecontracts/recoverykey": "[create]",
 		"computecontracts/backup": "[create]", "computecontracts/backupkey": "[create]",
+		"computecontracts/backupstorage": "[create]", "computecontracts/backupqueries": "[create]", "atprotorepos/undelete": "[create]",
 	} {
 		r := got[name]
 		if slices.Sort(r.Verbs); r.Verbs.String() != want {

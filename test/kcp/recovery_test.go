@@ -71,6 +71,15 @@ func checkRecovery(t *testing.T, e *env, w *tenant) {
 	w.remove(t, name)
 	w.awaitGone(t, infras+"/"+name)
 	e.noGuests(t)
+
+	// Both workspaces see the account's disk, but only one has its tombstone.
+	disks := request{path: repo + "/guests?kept=true&award=" + award}
+	require.Equal(t, name, decode[recovery.GuestList](t, w.must(t, disks).body).Kept[0].Tombstone.Name)
+	require.Zero(t, decode[recovery.GuestList](t, other.must(t, disks).body).Kept[0].Tombstone)
+	undelete := request{method: http.MethodPost, path: repo + "/undelete", body: recovery.AdoptRequest{Award: award, Kind: "Infra", Name: name, Contract: "web", DryRun: true}}
+	other.refused(t, undelete, http.StatusForbidden, "no tombstone")
+	w.must(t, undelete)
+	w.must(t, request{method: http.MethodPost, path: computeContracts + "/-/backupstorage"})
 }
 
 // checkBackupSubresources checks that each workspace has its own default backup password, and can

@@ -97,6 +97,8 @@ rules:
 - apiGroups:
   - socialweb.computer
   resources:
+  - atprotorepos/undelete
+  - computecontracts/backupstorage
   - computecontracts/ssh
   verbs:
   - create

@@ -60,6 +60,17 @@ func (r *Repository) loadSnapshots(ctx context.Context) (list Snapshots, err err
 	return list, nil
 }
 
+// Manifest returns the manifest of the newest listed snapshot that has one, or "".
+func (r *Repository) Manifest(ctx context.Context, list Snapshots) (string, error) {
+	i := slices.IndexFunc(list, func(s Snapshot) bool { return s.hasManifest })
+	if i < 0 {
+		return "", nil
+	}
+	var stored storedSnapshot
+	err := r.loadJSON(ctx, snapshotsDir, list[i].ID, &stored)
+	return stored.Manifest, err
+}
+
 func brokenSnapshot(id format.ID) error {
 	return fmt.Errorf("%w: the file %s is unreadable; restore it, or delete it to give up that backup", ErrDamaged, fileName(snapshotsDir, id))
 }

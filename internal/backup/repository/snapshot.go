@@ -47,6 +47,12 @@ type Snapshot struct {
 	CopyOf format.ID
 	// Sequence orders the snapshots of a generation, independently of any clock.
 	Sequence int64
+	// Award is the at-uri of the guest's award. It is empty if an earlier release wrote the snapshot.
+	Award string
+	// Manifest is the JSON of the guest's Infra, which Commit stores beside the tags. It can be large, so it
+	// is empty in every snapshot that a method returns. See [Repository.Manifest].
+	Manifest    string
+	hasManifest bool
 }
 
 // Snapshots is a list with the newest snapshot first. A higher generation is always newer. The elements share their slices
@@ -112,6 +118,8 @@ type storedSnapshot struct {
 	Hostname string    `json:"hostname"`
 	Username string    `json:"username"`
 	Tags     []string  `json:"tags"`
+	// Restic ignores this field.
+	Manifest string `json:"infra_manifest,omitempty"`
 	// Restic writes a summary since version 0.17.
 	Summary struct {
 		Bytes int64 `json:"total_bytes_processed"`
@@ -127,11 +135,12 @@ const (
 	tagKey          = "infra.authorizedKey"
 	tagInconsistent = "infra.inconsistent"
 	tagFrom         = "infra.from"
+	tagAward        = "infra.award"
 	tagCopyOf       = "infra.copyOf"
 )
 
 func (s Snapshot) encode() storedSnapshot {
-	stored := storedSnapshot{Time: s.Time, Tree: s.Tree, Paths: s.Paths, Hostname: author, Username: author}
+	stored := storedSnapshot{Time: s.Time, Tree: s.Tree, Paths: s.Paths, Hostname: author, Username: author, Manifest: s.Manifest}
 	tag := func(name string, value any) { stored.Tags = append(stored.Tags, fmt.Sprintf("%s=%v", name, value)) }
 	tag(tagKind, s.Kind)
 	tag(tagSequence, s.Sequence)
@@ -139,6 +148,9 @@ func (s Snapshot) encode() storedSnapshot {
 	if s.Generation > 0 {
 		tag(tagGeneration, s.Generation)
 		tag(tagKey, s.AuthorizedKey)
+	}
+	if s.Award != "" {
+		tag(tagAward, s.Award)
 	}
 	if s.Inconsistent {
 		tag(tagInconsistent, true)
@@ -155,6 +167,7 @@ func (s Snapshot) encode() storedSnapshot {
 // decode ignores unknown tags, and treats a malformed number as 0.
 func (stored storedSnapshot) decode(id format.ID) Snapshot {
 	s := Snapshot{ID: id, Time: stored.Time.UTC(), Tree: stored.Tree, Paths: stored.Paths, Size: max(0, stored.Summary.Bytes)}
+	s.hasManifest = stored.Manifest != ""
 	for _, tag := range stored.Tags {
 		name, value, _ := strings.Cut(tag, "=")
 		number, err := strconv.ParseInt(value, 10, 62)
@@ -172,6 +185,8 @@ func (stored storedSnapshot) decode(id format.ID) Snapshot {
 			s.Size = number
 		case tagKey:
 			s.AuthorizedKey = value
+		case tagAward:
+			s.Award = value
 		case tagInconsistent:
 			s.Inconsistent = true
 		case tagCopyOf:

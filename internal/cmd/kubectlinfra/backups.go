@@ -1,8 +1,11 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,31 +14,38 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/util/units"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // backupsOptions contains the flags of `kubectl infra backups`.
 type backupsOptions struct {
 	Streams
-	output              string
-	password, noHeaders bool
+	output, secret                string
+	password, manifest, noHeaders bool
 }
 
 // newBackups returns `kubectl infra backups`.
 func newBackups(f *factory, s Streams) *cobra.Command {
 	o := &backupsOptions{Streams: s}
 	cmd := &cobra.Command{
-		Use:   "backups (NAME | TYPE/NAME) [CONTRACT]",
-		Short: "List a guest's backups, or print their password",
-		Long: "List a guest's backups, newest first. If there are many, the list omits some, and restic lists them all.\n\n" +
-			"With --print-password, an administrator can print the default password, with which restic reads the backups. The name is then optional. " +
-			"If you have imported recovery keys, each further line is the password of one of those keys.",
-		Example: "  kubectl infra backups db\n  (umask 077; kubectl infra backups db --print-password > restic.password)",
+		Use:   "backups [(NAME | TYPE/NAME) [CONTRACT]]",
+		Short: "List backups, or print their manifest or password",
+		Long: "List a guest's backups in the storage, newest first, even if you have deleted the guest. Without a name, list the contracts that have backups.\n\n" +
+			"With --print-password, an administrator can print the default password with which restic opens the guest's repository. " +
+			"Without a name, it prints this installation's password, and one more line for each imported recovery key.",
+		Example: "  kubectl infra backups\n  kubectl infra backups db\n  kubectl infra backups db --manifest > db.yaml\n" +
+			"  (umask 077; kubectl infra backups db --print-password > restic.password)",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case len(args) == 0 && !o.password || len(args) > 2:
-				return usage(cmd, "specify one guest, as `kubectl infra list` shows it")
-			case o.password && !slices.Contains([]string{"", "json", "yaml"}, o.output):
+			case len(args) == 0 && o.manifest || len(args) > 2:
+				return usage(cmd, "specify one guest, as `kubectl infra backups` shows it")
+			case o.password && (o.manifest || o.secret != ""):
+				return usage(cmd, "--print-password cannot be combined with --manifest or --secret")
+			case strings.HasSuffix(o.secret, "/"):
+				return usage(cmd, "--secret %q has no name: use NAME or NAMESPACE/NAME", o.secret)
+			case (o.password || o.manifest) && !slices.Contains([]string{"", "json", "yaml"}, o.output):
 				return usage(cmd, "unable to match a printer suitable for the output format %q, allowed formats are: json,yaml", o.output)
 			case !slices.Contains([]string{"", "wide", "name", "json", "yaml"}, o.output):
 				return usage(cmd, "unable to match a printer suitable for the output format %q, allowed formats are: json,name,wide,yaml", o.output)
@@ -47,31 +57,48 @@ func newBackups(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().StringVarP(&o.output, "output", "o", "", "Output format. One of: (json, name, wide, yaml).")
 	cmd.Flags().BoolVar(&o.noHeaders, "no-headers", false, "Do not print the names of the columns.")
 	cmd.Flags().BoolVar(&o.password, "print-password", false, "Print the default password instead of the list. It decrypts all backups of the workspace that use it.")
+	cmd.Flags().BoolVar(&o.manifest, "manifest", false, "Print the Infra that was stored with the newest backup, without its share links.")
+	cmd.Flags().StringVar(&o.secret, "secret", "", "Read the location that this Secret describes, as [NAMESPACE/]NAME. It is required only if no Infra names the Secret any longer.")
 	completeFlag(cmd, "output", oneOf("json", "name", "wide", "yaml"))
 	return cmd
 }
 
-func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) (err error) {
-	var c *client.Client
-	var g client.DeclaredGuest
-	if len(args) == 0 {
-		c, err = f.client()
-	} else if c, g, err = f.contract(ctx, args); client.IsAbsent(err) {
-		return fmt.Errorf("%w\nThe backups of a deleted Infra are kept in the restic repository INFRA/CONTRACT.\n"+
-			"  To restore the newest one: create the Infra again with the same names and paths\n"+
-			"  To list them: run restic snapshots; `kubectl infra backups --print-password` without a name prints the default password\n"+
-			"  To restore another one: kubectl infra create NAME --data PATH --from INFRA/CONTRACT@ID", err)
-	}
-	if err == nil {
-		c, err = f.contracts(c)
-	}
+func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) error {
+	c, err := f.client()
 	if err != nil {
 		return err
 	}
-	if o.password {
-		return o.printPasswords(ctx, c, g)
+	contracts, err := f.contracts(c)
+	switch {
+	case err != nil:
+		return err
+	case len(args) == 0 && o.password:
+		passwords, err := contracts.Recovery().BackupPasswords(ctx)
+		if err != nil {
+			return err
+		}
+		return o.printPasswords(&client.BackupAccess{Repository: "INFRA/CONTRACT", Passwords: passwords})
+	case len(args) == 0:
+		return o.printRepositories(ctx, c, contracts)
 	}
-	list, err := c.Backups(ctx, g)
+	r, err := o.repository(ctx, f, contracts, args)
+	switch {
+	case err != nil:
+		return err
+	case o.password:
+		access, err := contracts.RepositoryAccess(ctx, r)
+		if err != nil {
+			return err
+		}
+		return o.printPasswords(access)
+	case o.manifest:
+		answer, err := contracts.Recovery().QueryBackups(ctx, r.BackupQuery)
+		if answer.Manifest == nil {
+			return cmp.Or(err, fmt.Errorf("no backup of %s has a manifest: take a new backup, or use kubectl infra create NAME --data PATH --from %[1]s@latest", r))
+		}
+		return o.encode(answer.Manifest, cmp.Or(o.output, "yaml"))
+	}
+	list, err := contracts.StoredBackups(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -85,6 +112,70 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) (er
 		fmt.Fprintf(o.Err, "No backups found. To take one, run: kubectl infra backup %s\n", strings.Join(args, " "))
 	}
 	return o.printTable(list)
+}
+
+func (o *backupsOptions) secretRef() v1alpha1.SecretReference {
+	namespace, name := path.Split(o.secret)
+	return v1alpha1.SecretReference{Namespace: strings.TrimSuffix(namespace, "/"), Name: name}
+}
+
+// repository returns the repository that the arguments name, even if its Infra or contract was deleted.
+func (o *backupsOptions) repository(ctx context.Context, f *factory, contracts *client.Client, args []string) (r client.BackupRepository, err error) {
+	_, g, absent := f.contract(ctx, args)
+	switch {
+	case absent != nil && !client.IsAbsent(absent):
+		return r, absent
+	case absent == nil && g.Deployment.Declared(g.Contract) == nil:
+		absent = client.NoSuchContract(g.Deployment, strconv.Quote(g.Contract))
+	case absent == nil && o.secret == "":
+		return g.BackupRepository(), nil
+	}
+	_, ref, err := f.open(args[0])
+	if err != nil {
+		return r, err
+	}
+	q := recovery.BackupQuery{Name: ref.Name, Contract: cmp.Or(ref.Contract, strings.Join(args[1:], "")), Secret: o.secretRef()}
+	if r, err = contracts.FindRepository(ctx, q); err != nil && absent != nil {
+		err = fmt.Errorf("%w; %s", absent, err.Error())
+	}
+	return r, err
+}
+
+// printRepositories prints the repositories that it can read, and returns the errors of the others.
+func (o *backupsOptions) printRepositories(ctx context.Context, c, contracts *client.Client) error {
+	repositories, err := c.BackupRepositories(ctx, contracts, o.secretRef())
+	if err != nil {
+		return err
+	}
+	lists, rows := []client.BackupList{}, [][]string{{"NAME", "STATE", "BACKUPS", "SIZE", "LAST BACKUP"}}
+	for _, r := range repositories {
+		answer, failed := contracts.Recovery().QueryBackups(ctx, r.BackupQuery)
+		if failed != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %s", r, failed.Error()))
+		}
+		if len(answer.Backups) == 0 {
+			continue
+		}
+		state, last := "Deleted", answer.Backups[0]
+		if d := r.Guest.Deployment; d != nil {
+			state = cmp.Or(string(d.PhaseOf(r.Contract)), unknownCell)
+		}
+		row := []string{r.String(), state, strconv.Itoa(len(answer.Backups)), units.FormatSize(last.Size), agoCell(o.Clock.Now(), last.Time.Time)}
+		if o.output == "name" {
+			row = row[:1]
+		}
+		lists, rows = append(lists, client.BackupList{Repository: r.String(), Items: answer.Backups}), append(rows, row)
+	}
+	switch {
+	case o.output == "json" || o.output == "yaml":
+		return cmp.Or(o.encode(map[string]any{"repositories": lists}, o.output), err)
+	case len(lists) == 0 && err == nil:
+		fmt.Fprintln(o.Err, "No backups found.")
+		return nil
+	case len(lists) == 0 || o.noHeaders || o.output == "name":
+		rows = rows[1:]
+	}
+	return cmp.Or(table(o.Out, rows), err)
 }
 
 func (o *backupsOptions) printTable(list *client.BackupList) error {
@@ -113,19 +204,15 @@ func (o *backupsOptions) printTable(list *client.BackupList) error {
 }
 
 // printPasswords prints only the passwords to standard output, so that restic can read them from a file.
-func (o *backupsOptions) printPasswords(ctx context.Context, c *client.Client, g client.DeclaredGuest) error {
-	access, err := c.BackupAccess(ctx, g)
-	if err != nil {
-		return err
-	}
+func (o *backupsOptions) printPasswords(access *client.BackupAccess) error {
 	if o.output != "" {
 		return o.encode(access, o.output)
 	}
-	fmt.Fprintf(o.Err, "The restic repository is %s in the workspace's backup directory.\n", access.Repository)
+	fmt.Fprintf(o.Err, "The restic repository is %s in the workspace's default location.\n", access.Repository)
 	if len(access.Passwords) > 1 {
 		fmt.Fprintln(o.Err, "Give restic only one of these lines. The first is this installation's password, and the others belong to imported recovery keys.")
 	}
-	_, err = fmt.Fprintln(o.Out, strings.Join(access.Passwords, "\n"))
+	_, err := fmt.Fprintln(o.Out, strings.Join(access.Passwords, "\n"))
 	return err
 }
 

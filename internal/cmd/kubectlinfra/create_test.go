@@ -82,9 +82,8 @@ func testLastingGuest(t *testing.T, p plugin) {
 
 	_, undelete, warned := strings.Cut(deleted.err, "run: kubectl infra ")
 	require.True(t, warned, deleted.err)
-	award := strings.Fields(undelete)[4]
-	require.Contains(t, p.do(t.Context(), "undelete", "dev").err, "kubectl infra undelete dev --award "+award)
-	p.run(t, strings.Fields(undelete)...)
+	require.True(t, strings.HasPrefix(undelete, "undelete dev\n"), undelete)
+	require.Equal(t, "infra.socialweb.computer/dev contract/guest undeleted\n", p.run(t, "undelete", "dev"))
 	note := filepath.Join(t.TempDir(), "note")
 	p.run(t, "scp", "dev:note", note)
 	text, err := os.ReadFile(note)

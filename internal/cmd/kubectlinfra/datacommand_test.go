@@ -197,10 +197,10 @@ func testBackups(t *testing.T, p plugin) {
 		s.Conditions = condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonHookFailed, "fix the hook")
 	})
 	require.Regexp(t, `5h ago \(HookFailed\) .* fix the hook\n$`, p.run(t, "list", g.name, "-o", "wide"))
-	require.Equal(t, "Warning: fix the hook\n", p.do(t.Context(), "backups", g.name).err)
+	require.Regexp(t, "^Warning: fix the hook; the list comes from the status: .*no requester has answered", p.do(t.Context(), "backups", g.name).err)
 	require.Contains(t, p.run(t, "tree", g.name), "BackedUp=False, HookFailed: fix the hook")
 
-	require.Regexp(t, `(?s)"gone" not found.*create the Infra again.*restic snapshots`, p.do(t.Context(), "backups", "gone").err)
+	require.Regexp(t, `(?s)"gone" not found.*cannot read the backup storage`, p.do(t.Context(), "backups", "gone").err)
 
 	password := p.do(t.Context(), "backups", g.name, "--print-password")
 	require.Regexp(t, `^\S{20,}\n$`, password.out)

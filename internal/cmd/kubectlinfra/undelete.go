@@ -28,9 +28,10 @@ func newUndelete(f *factory, s Streams) *cobra.Command {
 		Short: "List kept disks, or bring an ended guest back",
 		Long: "Bring an ended guest back from the disk that its host has kept. Without arguments, list the kept disks.\n\n" +
 			"The guest has its old files, host key, image, size and ports, but may get other addresses. Its user data does not run again. " +
-			"A missing contract is created with onPowerOff: Stop, and a missing deployment is created as a private Infra. " +
+			"A deleted Infra or contract returns with its spec, but without share links. " +
+			"If the server has lost that spec, the contract is created with onPowerOff: Stop, and a missing deployment is created as a private Infra. " +
 			"The guest of an EphemeralInfra that has ended also returns in an Infra.",
-		Example: "  kubectl infra undelete\n  kubectl infra undelete web front\n  kubectl infra undelete web front --award AWARD --replace",
+		Example: "  kubectl infra undelete\n  kubectl infra undelete db\n  kubectl infra undelete web front\n  kubectl infra undelete web front --award AWARD --replace",
 		Args:    cobra.MaximumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -60,19 +61,19 @@ func newUndelete(f *factory, s Streams) *cobra.Command {
 		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),
 	}
 	cmd.Flags().StringVar(&u.Award, "award", "", "The disk's award, as the list shows it. It is required if several disks match, or if the disk's name is lost.")
-	cmd.Flags().BoolVar(&u.Replace, "replace", false, "If the contract has a guest, end that guest first. This requires that its host keeps its disk too.")
+	cmd.Flags().BoolVar(&u.Replace, "replace", false, "If the contract has a guest, end that guest first, and bring it back if the undelete fails. This requires that its host keeps its disk too.")
 	cmd.Flags().DurationVar(&timeout, "timeout", 15*time.Minute, "How long to wait until you can log in to the guest.")
 	return cmd
 }
 
 // runUndelete restores a guest and prints the result. If several disks match, it lists them.
 func runUndelete(ctx context.Context, c *client.Client, o client.UndeleteOptions, s Streams) error {
-	t, contract, err := c.Undelete(ctx, o)
+	t, contracts, err := c.Undelete(ctx, o)
 	if ambiguous, ok := errors.AsType[*client.AmbiguousDiskError](err); ok {
 		return cmp.Or(printKeptDisks(s.Err, s.Clock.Now(), ambiguous.Disks, []*client.Deployment{ambiguous.Deployment}, nil), err)
 	}
-	if err == nil {
-		_, err = fmt.Fprintf(s.Out, "%s contract/%s undeleted\n", t, contract)
+	for _, contract := range contracts {
+		fmt.Fprintf(s.Out, "%s contract/%s undeleted\n", t, contract)
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -102,6 +103,8 @@ func TestUndeleteAfterRefusalsAndLostStores(t *testing.T) {
 	w := newHostWorld(t)
 	award := w.deployWithFile("hidden", true, nil)
 	w.must(nil, w.Client.SocialwebV1alpha1().Infras().Delete(t.Context(), "hidden", metav1.DeleteOptions{}))
+	w.run(t, "wait", "hidden", "--for=delete")
+	w.offline(func() { w.lose("endedguests") })
 	w.wantRefusal("choose one with --award", "undelete", "hidden")
 	w.wantRefusal(`"einfs" is neither a deployment nor`, "undelete", "einfs/batch", "--award", award)
 
@@ -122,6 +125,18 @@ func TestUndeleteAfterRefusalsAndLostStores(t *testing.T) {
 	w.run(t, "stage", "hidden", "main")
 	w.run(t, "undelete", "hidden") // The disk has the period of its first guest.
 	w.wantFile("hidden", "hidden")
+}
+
+// An earlier command has bound the disk, but was killed before it requested the contract.
+func TestUndeleteContinuesAfterAnInterruption(t *testing.T) {
+	w := newHostWorld(t)
+	award := w.deployWithFile("db", true, nil)
+	w.run(t, "stage", "db", "vm")
+	api := recovery.Client{API: w.Client.SocialwebV1alpha1().RESTClient()}
+	w.run(t, "wait", "db", "--for=contract/vm=Staged")
+	w.must(api.Undelete(t.Context(), "default", recovery.SubresourceUndelete, recovery.AdoptRequest{Award: award, Kind: "Infra", Name: "db", Contract: "vm"}))
+	w.run(t, "undelete", "db")
+	w.wantFile("db", "db")
 }
 
 func TestDisksThatAreNotKept(t *testing.T) {

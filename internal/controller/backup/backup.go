@@ -204,7 +204,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 			return s, result, err
 		}
 	}
-	if s, err = w.Commit(ctx, s); err != nil {
+	if s, err = w.Commit(ctx, p.withProvenance(ctx, s)); err != nil {
 		return s, result, err
 	}
 	p.added(s)

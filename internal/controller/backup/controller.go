@@ -59,10 +59,11 @@ type Config struct {
 // Controller backs up and restores the guests of a server's ComputeContracts. It must run wherever the
 // requester runs, because the requester waits for it.
 type Controller struct {
-	api        *apiClient
-	factory    framework.InformerFactory
-	runner     *framework.Runner[Key]
-	reconciler *Reconciler
+	api           *apiClient
+	factory       framework.InformerFactory
+	runner        *framework.Runner[Key]
+	reconciler    *Reconciler
+	allWorkspaces bool
 }
 
 // New returns a Controller. It does not contact the server.
@@ -88,7 +89,7 @@ func New(c Config) (*Controller, error) {
 		return nil, err
 	}
 	RegisterMetrics()
-	ctrl := &Controller{api: api, factory: factory, runner: framework.NewRunner[Key]("infra_backup", workers, clock.RealClock{})}
+	ctrl := &Controller{api: api, allWorkspaces: c.Workspaces, factory: factory, runner: framework.NewRunner[Key]("infra_backup", workers, clock.RealClock{})}
 	places := &locations{
 		directory: c.Directory, s3Config: c.S3Config,
 		secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
@@ -97,7 +98,7 @@ func New(c Config) (*Controller, error) {
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: api, Clock: clock.RealClock{}, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder,
 		Guests:  checkedGuests{SSHGuests(login.Dial), c.Locks},
-		Storage: places, DirectoryLost: places.directoryLost,
+		Storage: places, DirectoryLost: places.directoryLost, Manifest: api.manifest, Orphan: api.orphan,
 		DirectoryEmptied: func(ctx context.Context, workspace string) (bool, error) {
 			return places.directoryEmptied(ctx, workspace, api.informer.GetStore().List())
 		},
@@ -114,7 +115,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	return c.runner.Run(ctx, &framework.Loop[Key]{
 		Factories: []framework.InformerFactory{c.factory},
 		Watches:   []framework.Watch{framework.OnChange(c.api.informer, c.changed)},
-		Tasks:     []func(context.Context){c.updateGauges},
+		Tasks:     []func(context.Context){c.updateGauges, c.answerQueries},
 		Reconcile: c.reconciler.Reconcile,
 	})
 }

@@ -85,6 +85,11 @@ type Environment struct {
 	// DirectoryEmptied reports whether a workspace's default location is empty although a guest has
 	// backups there.
 	DirectoryEmptied func(ctx context.Context, workspace string) (bool, error)
+	// Manifest returns the JSON of the Infra that declares a guest, or "" if there is none.
+	Manifest func(ctx context.Context, c *v1alpha1.ComputeContract) (string, error)
+	// Orphan returns the key of the live award that has the disk of the award with the given at-uri. It
+	// returns "" if there is none, or if a ComputeContract manages it.
+	Orphan func(ctx context.Context, workspace, award string) (string, error)
 	// Enqueue schedules a reconcile. Without it, a contract that waits for another one polls.
 	Enqueue func(Key)
 	// Recorder records Events. If it is nil, changes are only logged.

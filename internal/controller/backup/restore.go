@@ -23,6 +23,9 @@ func (p *pass) checkStorage(ctx context.Context) error {
 	if err := p.open(ctx); err != nil {
 		return err
 	}
+	if err := p.checkOrphan(ctx); err != nil {
+		return err
+	}
 	if _, err := p.choose(ctx, ""); err != nil {
 		return err
 	}
@@ -255,7 +258,7 @@ func (p *pass) claim(ctx context.Context, claim repository.Snapshot, before pred
 		return err
 	}
 	claim.Kind, claim.Generation, claim.AuthorizedKey = repository.Claim, p.snapshots.Generation()+1, p.c.Status.Attempt.AuthorizedKey
-	if claim, err = w.Commit(ctx, claim); err != nil {
+	if claim, err = w.Commit(ctx, p.withProvenance(ctx, claim)); err != nil {
 		return err
 	}
 	p.added(claim)

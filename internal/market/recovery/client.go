@@ -7,6 +7,8 @@ import (
 
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Subresources of an AtprotoRepo. Each is authorized separately.
@@ -20,6 +22,9 @@ const (
 	SubresourceTakeover = "takeover"
 	// SubresourceAdopt carries out an [AdoptRequest].
 	SubresourceAdopt = "adopt"
+	// SubresourceUndelete is like SubresourceAdopt, but only returns a kept disk to the contract that its
+	// tombstone names.
+	SubresourceUndelete = "undelete"
 	// SubresourceRelease carries out a [ReleaseRequest].
 	SubresourceRelease = "release"
 )
@@ -53,6 +58,8 @@ type AdoptRequest struct {
 type AdoptResponse struct {
 	// ComputeContract is the name of the object that was created.
 	ComputeContract string `json:"computeContract,omitempty"`
+	// Manifest is the Infra in the award's tombstone. Only SubresourceUndelete returns it.
+	Manifest *v1alpha1.Infra `json:"manifest,omitempty"`
 }
 
 // ReleaseRequest releases an orphan.
@@ -110,12 +117,11 @@ func (c Client) KeptDisks(ctx context.Context, repo, award string) ([]KeptDisk, 
 	return list.Kept, err
 }
 
-// Undelete binds a kept disk to a contract, and returns the name of its ComputeContract.
-func (c Client) Undelete(ctx context.Context, repo string, request AdoptRequest) (string, error) {
-	var response AdoptResponse
+// Undelete binds a kept disk to a contract, through SubresourceUndelete or SubresourceAdopt.
+func (c Client) Undelete(ctx context.Context, repo, subresource string, request AdoptRequest) (response AdoptResponse, err error) {
 	request.Undelete = true
-	err := call(ctx, c.post(repo, SubresourceAdopt), request, &response)
-	return response.ComputeContract, err
+	err = call(ctx, c.post(repo, subresource), request, &response)
+	return response, err
 }
 
 // Release releases an orphan.

@@ -63,6 +63,8 @@ type KeptDisk struct {
 	DiskCreatedAt time.Time `json:"diskCreatedAt"`
 	EndedAt       time.Time `json:"endedAt,omitzero"`
 	KeptUntil     time.Time `json:"keptUntil,omitzero"`
+	// Tombstone is the zero value unless the server remembers the Infra of the award.
+	Tombstone Tombstone `json:"tombstone,omitzero"`
 
 	// awards are all awards for the disk, oldest first. origin is the rfp that created the disk.
 	awards []Award
@@ -70,6 +72,14 @@ type KeptDisk struct {
 	// The receipt field is the final receipt for Award. hostKeys are the SSH host keys on the disk.
 	receipt  v1alpha1.RecordReference
 	hostKeys []string
+}
+
+// Tombstone names the Infra and the contract of an ended guest.
+type Tombstone struct {
+	Name     string `json:"name"`
+	Contract string `json:"contract"`
+	// DeletedAt is set if the guest ended because the whole Infra was deleted.
+	DeletedAt time.Time `json:"deletedAt,omitzero"`
 }
 
 // KeptDisks lists the account's disks that are kept or may be kept, newest first. The argument

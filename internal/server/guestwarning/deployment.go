@@ -87,6 +87,7 @@ func (w Warner) Deployment(ctx context.Context, change registry.Change) []string
 		if i := slices.IndexFunc(old.status.Guests, func(g socialweb.ContractGuest) bool { return g.Contract == status.Name }); i >= 0 {
 			g.Award, g.KeepSeconds = old.status.Guests[i].Award, old.status.Guests[i].KeepSeconds
 		}
+		g.Deleted = updated == nil && old.kind == kindInfra && g.KeepSeconds != nil
 		g.Data = w.contractDataFate(ctx, old, updated, status.Name, request.ComputeContract)
 		warnings = append(warnings, g.Warning())
 	}

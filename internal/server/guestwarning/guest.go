@@ -28,6 +28,8 @@ type guest struct {
 	KeepSeconds *int32
 	// Replaced is true if the contract will have a replacement guest by the time this guest ends.
 	Replaced bool
+	// Deleted is true if the whole Infra is deleted, and leaves a tombstone. Its name then selects the disk.
+	Deleted bool
 	// Elsewhere is true if another installation manages the guest.
 	Elsewhere bool
 	// Data describes what happens to the guest's data. It is empty if the guest has no backups.
@@ -41,7 +43,9 @@ func (g guest) Warning() string {
 		subject = fmt.Sprintf("contract %q of %s", g.Contract, g.Deployment)
 	}
 	command := fmt.Sprintf("kubectl infra undelete %s %s", g.Deployment, g.Contract)
-	if g.Award != "" {
+	if g.Deleted {
+		command = "kubectl infra undelete " + g.Deployment
+	} else if g.Award != "" {
 		command += " --award " + g.Award
 	}
 	if g.Replaced {

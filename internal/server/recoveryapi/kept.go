@@ -38,6 +38,9 @@ func (s *Server) keptDisks(ctx context.Context, account recovery.Account, award 
 		return nil, err
 	}
 	disks, err := account.KeptDisks(ctx, s.hosts(), contracts, award, s.Clock.Now())
+	if err == nil {
+		err = s.nameDisks(ctx, disks)
+	}
 	return recovery.GuestList{Guests: []recovery.Guest{}, Kept: disks}, err
 }
 

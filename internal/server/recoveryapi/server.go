@@ -8,6 +8,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/authorization/authorizer"
 	"k8s.io/apiserver/pkg/registry/rest"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
@@ -40,6 +41,10 @@ type Server struct {
 	// ValidateContract returns the validating admission check for the creation of a ComputeContract
 	// by the request's user.
 	ValidateContract func(ctx context.Context, options *metav1.CreateOptions) rest.ValidateObjectFunc
+	// Authorizer checks the permissions that a subresource requires in addition to its own.
+	Authorizer authorizer.Authorizer
+	// Stopping is closed when the API server begins to shut down.
+	Stopping <-chan struct{}
 
 	indexes sync.Map // indexKey → *recovery.Index
 }
@@ -49,6 +54,13 @@ type indexKey struct{ workspace, did string }
 func workspaceOf(ctx context.Context) string {
 	workspace, _ := workspaces.From(ctx)
 	return workspace
+}
+
+// documents returns a directory of the server's store.
+func documents[T any](s *Server, directory string) etcdstore.Documents[T] {
+	keys := s.Secrets.Keys
+	keys.Prefix += "/" + directory + "/"
+	return etcdstore.Documents[T]{Keys: keys, Sealer: s.Secrets.Sealer}
 }
 
 // account returns the account of an AtprotoRepo in the request's workspace.

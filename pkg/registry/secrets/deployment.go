@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -59,7 +60,7 @@ func updateRecipient(entry, before *socialweb.ContractSecret, is, was string, pa
 	requested := entry.Recipient
 	switch {
 	case requested != "" && (before == nil || requested != before.Recipient):
-		if requested != is {
+		if requested != is && requested != compute.Unapproved {
 			return false, field.Invalid(path.Child("recipient"), requested, "the contract has changed: review it again, or omit this field")
 		}
 		return true, nil

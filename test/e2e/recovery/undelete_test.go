@@ -78,7 +78,7 @@ func TestMistakesCanBeUndone(t *testing.T) {
 	award := k.Run(t, "get", "infra", "web", "-o", "jsonpath={.status.guests[0].award}")
 	w.account().Delete(t, lexicons.Infra, "web")
 	w.misuseKeptDisk(award)
-	k.Run(t, "infra", "undelete", "web", "--award", award)
+	k.Run(t, "infra", "undelete", "web", "--award", award) // The disk's last award has no tombstone.
 	intact()
 	require.Equal(t, "true Stop", k.Run(t, "get", "infra", "web", "-o", "jsonpath={.spec.private} {.spec.contracts[0].onPowerOff}"))
 }

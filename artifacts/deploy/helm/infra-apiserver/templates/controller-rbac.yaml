@@ -153,6 +153,7 @@ rules:
   resources:
   - atprotorepos/evidence
   - computecontracts/backupkey
+  - computecontracts/backupqueries
   - computecontracts/ssh
   verbs:
   - create

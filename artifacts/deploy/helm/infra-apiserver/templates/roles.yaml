@@ -72,6 +72,8 @@ rules:
 - apiGroups:
   - socialweb.computer
   resources:
+  - atprotorepos/undelete
+  - computecontracts/backupstorage
   - computecontracts/ssh
   verbs:
   - create

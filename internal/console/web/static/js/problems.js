@@ -1,5 +1,6 @@
 // This module shows problems with their remedies.
 
+import { renderActions } from './actions.js';
 import { byId, element, find, setText, syncChildren } from './dom.js';
 import { isLive, live } from './live.js';
 import { renderCommand, renderWarnings } from './widgets.js';
@@ -9,13 +10,14 @@ import { renderCommand, renderWarnings } from './widgets.js';
 /** @param {HTMLElement} box @param {Problem[]} problems */
 export function renderProblemList(box, problems) {
   const create = () => element('div', { class: 'callout' },
-    element('h2'), element('p'), element('p', { class: 'remedy' }), element('div', { class: 'command' }));
-  syncChildren(box, problems, ({ key }) => key, create, (node, { title, message, critical = false, remedy = '', command }) => {
+    element('h2'), element('p'), element('p', { class: 'remedy' }), element('div', { class: 'command' }), element('div', { class: 'toolbar' }));
+  syncChildren(box, problems, ({ key }) => key, create, (node, { title, message, critical = false, remedy = '', command, actions }) => {
     node.classList.toggle('critical', critical);
     setText(find(node, 'h2'), title);
     setText(find(node, 'p'), message);
     setText(find(node, '.remedy'), remedy);
     renderCommand(find(node, '.command'), command);
+    renderActions(find(node, '.toolbar'), actions);
   });
 }
 

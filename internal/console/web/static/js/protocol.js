@@ -7,7 +7,8 @@
  * @typedef {{reset?: boolean, guests?: GuestRow[], removed?: string[], status?: Status, hosting?: Hosting}} Update
  * @typedef {{context: string, hasTerminal: boolean, account: string, connection: string, message?: string, denied?: string[],
  *   problems?: Problem[], notes?: Problem[]}} Status
- * @typedef {{key: string, title: string, message: string, critical?: boolean, remedy?: string, command?: string}} Problem
+ * @typedef {{key: string, title: string, message: string, critical?: boolean, remedy?: string, command?: string,
+ *   actions?: Action[]}} Problem
  * @typedef {{key: string, uid: string, revision: string, group: string, name: string, state: string, tone: string, message?: string,
  *   host?: string, size?: string, price?: string, endsAt?: string, reachable: boolean, power?: Action}} GuestRow
  * @typedef {{verb: string, label: string, key: string, uid: string, value?: string, command: string, warning?: string, input?: string,

@@ -1,0 +1,129 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// BackupRepository is the repository of a contract that exists or that was deleted.
+type BackupRepository struct {
+	recovery.BackupQuery
+	// Guest is the zero value if no Infra declares the contract.
+	Guest DeclaredGuest
+}
+
+func (r BackupRepository) String() string { return v1alpha1.BackupRepository(r.Name, r.Contract) }
+
+// BackupRepository returns the repository that the contract's entry in spec.backups selects.
+func (g DeclaredGuest) BackupRepository() BackupRepository {
+	r := BackupRepository{recovery.BackupQuery{Name: g.Deployment.Name, Contract: g.Contract}, g}
+	if entry := g.Deployment.Spec.BackupOf(g.Contract); entry != nil && entry.SecretRef != nil {
+		r.Secret = *entry.SecretRef
+	}
+	return r
+}
+
+// BackupRepositories lists the repositories in the location of a Secret. For the zero Secret, it lists
+// those in the default location, and those that Infras or their tombstones name.
+func (c *Client) BackupRepositories(ctx context.Context, contracts *Client, secret v1alpha1.SecretReference) ([]BackupRepository, error) {
+	found, err := contracts.storedRepositories(ctx, recovery.BackupQuery{Secret: secret})
+	if err != nil {
+		return nil, err
+	}
+	err = c.Each(ctx, Infras, metav1.ListOptions{ResourceVersion: "0"}, func(o runtime.Object) {
+		d := AsDeployment(o)
+		for _, contract := range d.ContractNames() {
+			r := DeclaredGuest{d, contract}.BackupRepository()
+			if secret.Name == "" && d.Spec.BackupOf(contract) != nil {
+				found[r.String()] = r
+			} else if stored, ok := found[r.String()]; ok {
+				found[r.String()] = BackupRepository{stored.BackupQuery, r.Guest}
+			}
+		}
+	})
+	return slices.SortedFunc(maps.Values(found), func(a, b BackupRepository) int { return cmp.Compare(a.String(), b.String()) }), err
+}
+
+func (c *Client) storedRepositories(ctx context.Context, q recovery.BackupQuery) (map[string]BackupRepository, error) {
+	answer, err := c.Recovery().QueryBackups(ctx, q)
+	found := map[string]BackupRepository{}
+	for _, q := range answer.Repositories {
+		r := BackupRepository{BackupQuery: q}
+		found[r.String()] = r
+	}
+	return found, err
+}
+
+// FindRepository searches the storage for the repository of a deleted contract. The query may omit the
+// contract if the Infra had only one. The receiver must be the client that serves ComputeContracts.
+func (c *Client) FindRepository(ctx context.Context, q recovery.BackupQuery) (BackupRepository, error) {
+	found, err := c.storedRepositories(ctx, recovery.BackupQuery{Name: q.Name, Secret: q.Secret})
+	maps.DeleteFunc(found, func(_ string, r BackupRepository) bool { return q.Contract != "" && r.Contract != q.Contract })
+	switch names := slices.Sorted(maps.Keys(found)); {
+	case err != nil:
+		return BackupRepository{}, err
+	case len(names) == 1:
+		return found[names[0]], nil
+	case len(names) > 1:
+		return BackupRepository{}, fmt.Errorf("several contracts of %s have backups: specify one of %s", q.Name, strings.Join(names, ", "))
+	}
+	return BackupRepository{}, fmt.Errorf("the storage has no backups of %s: see kubectl infra backups, and add --secret to that command if a Secret describes their location",
+		strings.TrimSuffix(q.Name+"/"+q.Contract, "/"))
+}
+
+// StoredBackups lists a repository. If the storage cannot be read, it falls back to the status of a
+// declared contract, and says so. The receiver must be the client that serves ComputeContracts.
+func (c *Client) StoredBackups(ctx context.Context, r BackupRepository) (*BackupList, error) {
+	answer, unread := c.Recovery().QueryBackups(ctx, r.BackupQuery)
+	list := &BackupList{Repository: r.String(), Items: append([]v1alpha1.Backup{}, answer.Backups...)}
+	if r.Guest.Deployment == nil || len(list.Items) > 0 && r.Guest.requireData() != nil {
+		return list, unread
+	}
+	known, err := c.Backups(ctx, r.Guest)
+	switch {
+	case err != nil || IsRefused(unread): // A viewer and an older server have only the status.
+		return known, err
+	case unread != nil && len(known.Items) == 0:
+		return nil, unread
+	case unread != nil:
+		known.Problem = strings.TrimPrefix(known.Problem+"; the list comes from the status: "+unread.Error(), "; ")
+		return known, nil
+	case len(list.Items) == 0 && len(known.Items) > 0:
+		list.Problem = "the contract had backups, but the storage has none: check its location"
+	case r.Guest.Deployment.PhaseOf(r.Contract) == v1alpha1.ContractPhaseDeployed:
+		list.Problem = known.Problem
+	default:
+		list.Problem = r.Guest.remembered().FinalBackupFailure
+	}
+	return list, nil
+}
+
+// RepositoryAccess returns the one default password that opens a repository. The receiver must be the
+// client that serves ComputeContracts.
+func (c *Client) RepositoryAccess(ctx context.Context, r BackupRepository) (*BackupAccess, error) {
+	if r.Secret.Name != "" {
+		return nil, fmt.Errorf("the repository %s does not use the default password: read the key password of the Secret %s", r, r.Secret.Name)
+	}
+	passwords, err := c.Recovery().BackupPasswords(ctx)
+	if len(passwords) > 1 {
+		answer, err := c.Recovery().QueryBackups(ctx, r.BackupQuery)
+		if err != nil {
+			return nil, fmt.Errorf("%w; to print the passwords of all recovery keys, omit the name", err)
+		}
+		if answer.KeyIndex < 0 || answer.KeyIndex >= len(passwords) {
+			return nil, fmt.Errorf("the recovery key of %s has just been imported: run the command again", r)
+		}
+		passwords = []string{passwords[answer.KeyIndex]}
+	}
+	return &BackupAccess{Repository: r.String(), Passwords: passwords}, err
+}

@@ -1,0 +1,87 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// lastDeletion narrows disks, which are sorted newest first, to the last deletion of their Infra. It
+// returns one disk of that deletion, and the awards of the others. If the Infra exists again and has
+// ended a guest since, all disks remain.
+func lastDeletion(d *Deployment, disks []KeptDisk) (chosen []KeptDisk, siblings []string) {
+	last := slices.IndexFunc(disks, func(disk KeptDisk) bool { return !disk.Tombstone.DeletedAt.IsZero() })
+	if last < 0 || last > 0 && d != nil {
+		return disks, nil
+	}
+	newest := slices.MaxFunc(disks, func(a, b KeptDisk) int { return a.Tombstone.DeletedAt.Compare(b.Tombstone.DeletedAt) })
+	for _, disk := range disks {
+		if disk.Key != newest.Key && disk.Tombstone.DeletedAt.Equal(newest.Tombstone.DeletedAt) {
+			siblings = append(siblings, disk.Key)
+		}
+	}
+	return []KeptDisk{newest}, siblings
+}
+
+// restoreInfra creates the Infra of a tombstone. Its contracts are staged, so that none rents a new guest.
+func (u *undeletion) restoreInfra(ctx context.Context, infra *v1alpha1.Infra) error {
+	requested := 0
+	for i := range infra.Spec.Contracts {
+		if c := &infra.Spec.Contracts[i]; c.State == v1alpha1.ContractRequested {
+			c.State = v1alpha1.ContractStaged
+			requested++
+		}
+	}
+	// A record that still exists would replace the staged contracts with its own.
+	if r := infra.Spec.Record; r != nil && (r.URI != "" || r.DeletionPolicy == v1alpha1.DeletionRetain) {
+		infra.Spec.Record, infra.Spec.Private = nil, new(true)
+		fmt.Fprintf(u.Messages, "Warning: %s returns as a private Infra; to bind it to its record again, set spec.record\n", u.Target.Describe())
+	}
+	_, err := u.client.API.Infras().Create(ctx, infra, metav1.CreateOptions{FieldManager: "kubectl-infra"})
+	if err == nil && requested > 1+len(u.siblings) {
+		fmt.Fprintf(u.Messages, "Warning: the other contracts of %s stay staged until you undelete or request them\n", u.Target.Describe())
+	}
+	return err
+}
+
+// restoreContract adds a tombstone's contract to the Infra, staged and with the entries that belong to it.
+func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpec) error {
+	contract := first(was.Contracts, func(c v1alpha1.Contract) bool { return c.Name == u.Contract })
+	contract.State = v1alpha1.ContractStaged
+	return retry.RetryOnConflict(conflicts, func() error {
+		d, err := u.client.Deployment(ctx, u.Target)
+		if err != nil || d.Declared(u.Contract) != nil {
+			return err
+		}
+		edited := AsDeployment(d.Object.DeepCopyObject())
+		spec := edited.Spec
+		spec.Contracts = append(spec.Contracts, contract)
+		spec.Secrets = restoreEntries(spec.Secrets, was.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == u.Contract })
+		spec.Backups = restoreEntries(spec.Backups, was.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == u.Contract })
+		spec.Checks = restoreEntries(spec.Checks, was.Checks, func(e v1alpha1.Check) bool { return e.Contract == u.Contract })
+		spec.Routes = restoreEntries(spec.Routes, was.Routes, func(e v1alpha1.Route) bool {
+			return e.Contract == u.Contract && !slices.ContainsFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == e.Host })
+		})
+		patch, err := diff(d, edited)
+		if err == nil {
+			_, err = u.client.Patch(ctx, u.Target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+		}
+		return err
+	})
+}
+
+// restoreEntries replaces the selected entries of a list with those of its earlier version.
+func restoreEntries[T any](is, was []T, selected func(T) bool) []T {
+	is = slices.DeleteFunc(is, selected)
+	for _, entry := range was {
+		if selected(entry) {
+			is = append(is, entry)
+		}
+	}
+	return is
+}

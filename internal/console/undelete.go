@@ -1,0 +1,45 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+)
+
+// maxUndeleteActions limits the buttons in the note about kept disks.
+const maxUndeleteActions = 12
+
+// undeleteActions returns a button for the newest disk of each contract that has a tombstone.
+func (h *hub) undeleteActions() (actions []Action) {
+	for _, disk := range h.kept {
+		t := disk.Tombstone
+		key := client.Infras.Short + "/" + t.Name + "/" + t.Contract
+		usable := t.Name != "" && disk.KeptUntil.After(h.Clock.Now()) && safeWord.MatchString(disk.Key)
+		if usable && len(actions) < maxUndeleteActions && !slices.ContainsFunc(actions, func(a Action) bool { return a.Key == key }) {
+			actions = append(actions, Action{
+				Verb: "undelete", Label: "Undelete " + strings.TrimSuffix(t.Name+"/"+t.Contract, "/"+client.GuestContract), Key: key, Value: disk.Key,
+				Command: h.command("undelete %s %s --award %s", t.Name, t.Contract, disk.Key),
+				Warning: "This starts the guest from its kept disk, at the host's current price. Deleted share links do not return.",
+			})
+		}
+	}
+	return actions
+}
+
+func (s *Server) undelete(ctx context.Context, r *ActionRequest) (*Result, error) {
+	ref, err := client.ParseReference(r.Key, client.Infras, client.Infras)
+	if err != nil || ref.Contract == "" || r.Value == "" {
+		return nil, failf(http.StatusUnprocessableEntity, "the key %.100q and the value %.100q do not name a contract and an award: reload the page", r.Key, r.Value)
+	}
+	var messages strings.Builder
+	_, _, err = s.opts.Client.Undelete(ctx, client.UndeleteOptions{
+		Target: ref.Target, Contract: ref.Contract, Award: r.Value, NoWait: true, Messages: &messages, Clock: s.opts.Clock,
+	})
+	for line := range strings.Lines(messages.String()) {
+		warn(ctx, strings.TrimSpace(strings.TrimPrefix(line, "Warning:")))
+	}
+	return &Result{Message: text("The return of " + ref.Name + " was requested.")}, afterWrite(err)
+}

@@ -1,0 +1,120 @@
+package recoveryapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// A query and its answer pass through the store, because the user and the requester can be connected to
+// different replicas. Both have a lease, whose ID identifies the query, so a crash leaves nothing behind.
+const (
+	queriesDirectory, answersDirectory = "backupqueries", "backupanswers"
+	// readersDirectory has a marker once any requester has waited for a query. Until then, queries fail at once.
+	readersDirectory = "backupreaders"
+)
+
+var errNoReader = errors.New("no requester has answered: check that infra-controller is up to date, runs with requester in --controllers " +
+	"(standalone: the section request), and may create computecontracts/" + recovery.SubresourceBackupQueries)
+
+func queryName(ctx context.Context, id int64) string {
+	return fmt.Sprintf("%s/%016x", workspaceOf(ctx), id)
+}
+
+func validateQuery(q recovery.BackupQuery) error {
+	for field, value := range map[string]string{"name": q.Name, "contract": q.Contract, "secret.name": q.Secret.Name, "secret.namespace": q.Secret.Namespace} {
+		if value != "" && len(validation.IsDNS1123Subdomain(value)) > 0 {
+			return apierrors.NewBadRequest(fmt.Sprintf("%s %.100q is not a valid name: use lower case letters, digits, '-' and '.'", field, value))
+		}
+	}
+	if q.Name == "" && q.Contract != "" {
+		return apierrors.NewBadRequest(fmt.Sprintf("name is empty: specify the Infra of contract %q", q.Contract))
+	}
+	return nil
+}
+
+// queryBackups answers a user's query about the backup storage.
+func (s *Server) queryBackups(ctx context.Context, _ string, q recovery.BackupQuery) (any, error) {
+	if err := cmp.Or(validateQuery(q), s.mayRestore(ctx, q.Secret)); err != nil {
+		return nil, err
+	}
+	answer, err := s.askRequester(ctx, q)
+	if err == nil && answer.Error != "" {
+		err = errors.New(answer.Error)
+	}
+	if err != nil {
+		return nil, apierrors.NewServiceUnavailable("cannot read the backup storage: " + err.Error())
+	}
+	if q.Contract != "" || q.Secret.Name != "" {
+		return answer, nil
+	}
+	// Only its tombstone knows the Secret of a deleted Infra.
+	tombstones, err := s.listTombstones(ctx, workspaceOf(ctx)+"/")
+	for _, t := range tombstones {
+		for _, entry := range t.Value.Manifest.Spec.Backups {
+			if name := t.Value.Manifest.Name; q.Name == "" || q.Name == name {
+				answer.Repositories = append(answer.Repositories, recovery.BackupQuery{
+					Name: name, Contract: entry.Contract, Secret: ptr.Deref(entry.SecretRef, v1alpha1.SecretReference{}),
+				})
+			}
+		}
+	}
+	return answer, err
+}
+
+func (s *Server) askRequester(ctx context.Context, q recovery.BackupQuery) (*recovery.BackupAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, recovery.BackupQueryTimeout)
+	defer cancel()
+	if readers, _, err := documents[none](s, readersDirectory).List(ctx, ""); len(readers) == 0 {
+		return nil, cmp.Or(err, errNoReader)
+	}
+	lease, err := s.Secrets.Etcd.Grant(ctx, int64(recovery.BackupQueryTimeout.Seconds()))
+	if err != nil {
+		return nil, err
+	}
+	pending := recovery.PendingQuery{BackupQuery: q, ID: int64(lease.ID), Workspace: workspaceOf(ctx)}
+	name := queryName(ctx, pending.ID)
+	if err := documents[recovery.PendingQuery](s, queriesDirectory).Create(ctx, name, pending, clientv3.WithLease(lease.ID)); err != nil {
+		return nil, err
+	}
+	answer, err := documents[recovery.BackupAnswer](s, answersDirectory).Take(ctx, name)
+	if err != nil && ctx.Err() != nil {
+		return nil, errNoReader
+	}
+	return answer, err
+}
+
+// exchangeQuery stores the requester's answer, or gives the requester the next query.
+func (s *Server) exchangeQuery(ctx context.Context, _ string, x recovery.QueryExchange) (any, error) {
+	prefix := workspaceOf(ctx) + "/"
+	switch {
+	case x.Answer != nil && x.ID == 0:
+		return nil, apierrors.NewBadRequest("id is 0: use the ID of the query")
+	case x.Answer != nil:
+		return nil, documents[*recovery.BackupAnswer](s, answersDirectory).Create(ctx, queryName(ctx, x.ID), x.Answer, clientv3.WithLease(clientv3.LeaseID(x.ID)))
+	case x.AllWorkspaces && workspaceOf(ctx) == workspaces.Default:
+		prefix = ""
+	}
+	if err := documents[none](s, readersDirectory).Create(ctx, "seen", none{}); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, recovery.BackupQueryTimeout)
+	defer cancel()
+	defer context.AfterFunc(wait.ContextForChannel(s.Stopping), cancel)()
+	next, err := documents[recovery.PendingQuery](s, queriesDirectory).Take(ctx, prefix)
+	if ctx.Err() != nil {
+		err = nil // No query has arrived.
+	}
+	return next, err
+}

@@ -1,0 +1,134 @@
+package recoveryapi
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/authorization/authorizer"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
+	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func TestMain(m *testing.M) {
+	defer testetcd.Stop()
+	m.Run()
+}
+
+func newServer(t *testing.T) (*Server, *clocktesting.FakeClock) {
+	clock := clocktesting.NewFakeClock(time.Now())
+	return &Server{Clock: clock, Secrets: &etcdstore.Secrets{Keys: etcdstore.Keys{Etcd: testetcd.Client(t), Prefix: "/" + t.Name()}}}, clock
+}
+
+// bury stores the tombstone of a deleted Infra, and returns the request that undeletes its guest.
+func (s *Server) bury(t *testing.T, ctx context.Context, name, userData string) recovery.AdoptRequest {
+	infra := &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: name, UID: "uid", DeletionTimestamp: new(metav1.Now())}}
+	infra.Spec.Contracts = []socialweb.Contract{{Name: "vm", State: socialweb.ContractRequested, UserData: userData}}
+	infra.Spec.Secrets = []socialweb.ContractSecret{{Contract: "vm", SecretRef: socialweb.SecretReference{Name: "token"}}}
+	infra.Spec.Backups = []socialweb.ContractBackup{{Contract: "vm", SecretRef: &socialweb.SecretReference{Name: "bucket"}}}
+	infra.Status.Guests = []socialweb.ContractGuest{{Contract: "vm", Award: name + "-1-a", KeepSeconds: new(int32(3600))}}
+	require.NoError(t, s.KeepTombstone(ctx, infra, infra))
+	return recovery.AdoptRequest{Kind: "Infra", Name: name, Contract: "vm", Award: name + "-1-a"}
+}
+
+func TestEachPermissionIsRequired(t *testing.T) {
+	s, _ := newServer(t)
+	ctx := workspaces.With(t.Context(), workspaces.Default)
+	request := s.bury(t, ctx, "db", "")
+	for _, denied := range []string{"", "infras/", "computecontracts/ssh", "secrets/bucket", "secrets/token"} {
+		s.Authorizer = authorizer.AuthorizerFunc(func(_ context.Context, a authorizer.Attributes) (authorizer.Decision, string, error) {
+			if a.GetResource()+"/"+a.GetSubresource()+a.GetName() == denied {
+				return authorizer.DecisionNoOpinion, "", nil
+			}
+			return authorizer.DecisionAllow, "", nil
+		})
+		_, err := s.undelete(ctx, "default", request)
+		require.Equal(t, denied != "", apierrors.IsForbidden(err), "%s: %v", denied, err)
+		_, err = s.queryBackups(ctx, "-", recovery.BackupQuery{Secret: v1alpha1.SecretReference{Name: "bucket"}})
+		require.Equal(t, denied != "" && denied != "secrets/token", apierrors.IsForbidden(err), "%s: %v", denied, err)
+	}
+}
+
+func TestTombstoneAppliesOnlyToItsContract(t *testing.T) {
+	s, _ := newServer(t)
+	ctx := workspaces.With(t.Context(), "one")
+	request := s.bury(t, ctx, "db", "")
+	_, err := s.findTombstone(ctx, request)
+	require.NoError(t, err)
+	_, err = s.findTombstone(workspaces.With(ctx, "on"), request)
+	require.ErrorContains(t, err, "no tombstone")
+	for _, field := range []*string{&request.Kind, &request.Name, &request.Contract, &request.Award} {
+		was := *field
+		*field = "other-1-a"
+		_, err = s.findTombstone(ctx, request)
+		require.ErrorContains(t, err, "no tombstone")
+		*field = was
+	}
+}
+
+func TestTombstonesAreLimitedAndExpire(t *testing.T) {
+	s, clock := newServer(t)
+	ctx := workspaces.With(t.Context(), "tenant")
+	remain := func(want string) error {
+		all, err := s.listTombstones(ctx, "")
+		var names []string
+		for _, d := range all {
+			names = append(names, d.Value.Manifest.Name)
+		}
+		if strings.Join(names, " ") != want {
+			return fmt.Errorf("got %q", names)
+		}
+		return err
+	}
+	for _, name := range []string{"d", "c", "b", "a"} {
+		clock.Step(2 * time.Hour)
+		s.bury(t, ctx, name, strings.Repeat("x", maxTombstoneBytes/4))
+	}
+	require.NoError(t, remain("c b a"))
+	clock.Step(tombstoneGrace)
+	go s.ExpireTombstones(ctx)
+	testwait.Until(t, "only the newest tombstone remains", func() error { return remain("a") })
+}
+
+// A tenant's requester must neither receive nor answer the query of another workspace.
+func TestQueriesStayInTheirWorkspace(t *testing.T) {
+	s, _ := newServer(t)
+	one, two := workspaces.With(t.Context(), "one"), workspaces.With(t.Context(), "two")
+	_, err := s.queryBackups(one, "-", recovery.BackupQuery{Name: "../two"})
+	require.True(t, apierrors.IsBadRequest(err), err)
+	_, err = s.queryBackups(one, "-", recovery.BackupQuery{})
+	require.True(t, apierrors.IsServiceUnavailable(err), err)
+
+	require.NoError(t, documents[none](s, readersDirectory).Create(one, "seen", none{}))
+	answers := make(chan any, 1)
+	go func() {
+		answer, _ := s.queryBackups(one, "-", recovery.BackupQuery{})
+		answers <- answer
+	}()
+	exchange := func(ctx context.Context, x recovery.QueryExchange) any {
+		next, err := s.exchangeQuery(ctx, "-", x)
+		require.NoError(t, err)
+		return next
+	}
+	brief, cancel := context.WithTimeout(two, time.Second)
+	defer cancel()
+	next, _ := s.exchangeQuery(brief, "-", recovery.QueryExchange{AllWorkspaces: true})
+	require.Nil(t, next)
+	q := exchange(workspaces.With(t.Context(), workspaces.Default), recovery.QueryExchange{AllWorkspaces: true}).(*recovery.PendingQuery)
+	require.Equal(t, "one", q.Workspace)
+	exchange(two, recovery.QueryExchange{ID: q.ID, Answer: &recovery.BackupAnswer{KeyIndex: 2}})
+	exchange(one, recovery.QueryExchange{ID: q.ID, Answer: &recovery.BackupAnswer{KeyIndex: 1}})
+	require.Equal(t, &recovery.BackupAnswer{KeyIndex: 1}, <-answers)
+}

@@ -1,0 +1,58 @@
+package compute
+
+import (
+	"maps"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Unapproved is a recipient that matches no contract. With it, a write adds an entry to spec.secrets or
+// spec.backups without approving the contract.
+const Unapproved = "unapproved"
+
+// Manifest returns the object with which a user creates an Infra again. It has no share links, and it
+// approves no edit that was waiting for approval.
+func Manifest(infra *v1alpha1.Infra) *v1alpha1.Infra {
+	m := &v1alpha1.Infra{
+		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: "Infra"},
+		ObjectMeta: metav1.ObjectMeta{Name: infra.Name, Labels: userKeys(infra.Labels), Annotations: userKeys(infra.Annotations)},
+		Spec:       *infra.Spec.DeepCopy(),
+	}
+	contracts := map[string]v1alpha1.Contract{}
+	for _, c := range m.Spec.Contracts {
+		contracts[c.Name] = c
+	}
+	for i, entry := range m.Spec.Secrets {
+		c := contracts[entry.Contract]
+		m.Spec.Secrets[i].Recipient = carriedRecipient(entry.Recipient, c.Recipient())
+	}
+	for i, entry := range m.Spec.Backups {
+		c := contracts[entry.Contract]
+		m.Spec.Backups[i].Recipient = carriedRecipient(entry.Recipient, c.BackupRecipient())
+	}
+	for i := range m.Spec.Routes {
+		m.Spec.Routes[i].Links = nil
+	}
+	return m
+}
+
+func carriedRecipient(approved, current string) string {
+	if approved == "" || approved == current {
+		return ""
+	}
+	return Unapproved
+}
+
+// userKeys omits the labels or annotations that describe the original object. The configuration that
+// kubectl last applied can contain share links.
+func userKeys(all map[string]string) map[string]string {
+	kept := maps.Clone(all)
+	maps.DeleteFunc(kept, func(key, _ string) bool {
+		domain, _, _ := strings.Cut(key, "/")
+		return domain == "infra.socialweb.computer" || domain == "kcp.io" || domain == "kubectl.kubernetes.io"
+	})
+	return kept
+}
