@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -27,6 +28,9 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 			}
 			c, g, err := f.guest(cmd.Context(), args)
 			if err != nil {
+				return err
+			}
+			if printed, err := f.printPreparationLog(cmd.Context(), s, c, g, follow); printed || err != nil {
 				return err
 			}
 			declared, ok := g.(client.DeclaredGuest)
@@ -65,6 +69,27 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
+// printPreparationLog prints the log of a guest that runs data.prepare, and reports whether there is such a guest.
+func (f *factory) printPreparationLog(ctx context.Context, s Streams, contracts *client.Client, g client.GuestRef, follow bool) (bool, error) {
+	c, err := f.client()
+	if err != nil {
+		return false, err
+	}
+	cc, err := c.PreparingGuest(ctx, contracts, g, follow, func(g client.DeclaredGuest) {
+		fmt.Fprintf(s.Err, waitingForGuest, g.Contract, g.Deployment.Arg())
+	})
+	if ctx.Err() != nil {
+		return false, &exit{code: 1} // interrupted by the user
+	}
+	if cc == nil {
+		return false, err
+	}
+	fmt.Fprintf(s.Err, "The log of the new guest, computecontract/%s, begins with the output of data.prepare.\n", cc.Name)
+	return true, printGuestLog(ctx, contracts, s, client.DirectGuest{ComputeContract: cc}, guestclient.PreparationLogCommand(follow))
+}
+
+const waitingForGuest = "Waiting for the guest of contract %s. To see the progress, run: kubectl infra tree %s\n"
+
 // awaitRequested waits until a pending request for a guest succeeds or fails, and returns an
 // up-to-date reference to the guest.
 func (f *factory) awaitRequested(ctx context.Context, s Streams, contracts *client.Client, ref client.GuestRef) (client.GuestRef, error) {
@@ -93,7 +118,7 @@ func (f *factory) awaitGuest(ctx context.Context, s Streams, d *client.Deploymen
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(s.Err, "Waiting for the guest of contract %s. To see the progress, run: kubectl infra tree %s\n", contract, d.Arg())
+	fmt.Fprintf(s.Err, waitingForGuest, contract, d.Arg())
 	if err := c.AwaitGuest(ctx, d, contract); err != nil {
 		if ctx.Err() != nil {
 			return nil, &exit{code: 1} // interrupted by the user
@@ -105,20 +130,21 @@ func (f *factory) awaitGuest(ctx context.Context, s Streams, d *client.Deploymen
 
 // printLiveLog prints the log from the guest, whose ComputeContract has the given name.
 func printLiveLog(ctx context.Context, c *client.Client, s Streams, g client.GuestRef, name string, follow bool) error {
+	command := "infra-guest log"
+	if follow {
+		command += " --follow"
+	}
 	return c.CopyLiveLog(ctx, name, s.Out, func(w io.Writer) (bool, error) {
 		s.Out = w
-		err := printGuestLog(ctx, c, s, g, follow)
+		err := printGuestLog(ctx, c, s, g, command)
 		e, ok := errors.AsType[*exit](err)
 		return ok && e.code == sshFailed, err
 	})
 }
 
-func printGuestLog(ctx context.Context, c *client.Client, s Streams, g client.GuestRef, follow bool) error {
+func printGuestLog(ctx context.Context, c *client.Client, s Streams, g client.GuestRef, command string) error {
 	return loggedIn(ctx, c, g, func(l *sshLogin) error {
-		args := append(l.options(), "--", l.Address, "infra-guest log")
-		if follow {
-			args[len(args)-1] += " --follow"
-		}
+		args := append(l.options(), "--", l.Address, command)
 		s.In = nil
 		return s.run(ctx, "ssh", args)
 	})

@@ -58,7 +58,11 @@ func (v sshGuests) Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract)
 	if compute.Adopted(c) {
 		status, err = g.Status(ctx)
 	} else {
-		status, err = g.Configure(ctx, guest.Configuration{
+		configure := g.Configure
+		if c.Spec.Prepare != "" && c.Status.Phase == v1alpha1.ComputeRequesting {
+			configure = g.ConfigurePrepared
+		}
+		status, err = configure(ctx, guest.Configuration{
 			InstanceID: recovery.KeyOf(c.Status.Attempt), Hostname: hostname(c), UserData: c.Spec.UserData, SSHAuthorizedKeys: c.Spec.SSHAuthorizedKeys,
 			Secrets: secrets,
 		})
@@ -66,7 +70,8 @@ func (v sshGuests) Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract)
 	if err != nil {
 		return nil, err
 	}
-	if !status.Finished() || c.Spec.UserData == "" && !compute.Adopted(c) {
+	hasLog := c.Spec.UserData != "" || c.Spec.Prepare != "" || compute.Adopted(c)
+	if !status.Finished() || !hasLog {
 		return status, nil
 	}
 	// Save the log before sending the acknowledgment. If the guest has powered itself off, it is

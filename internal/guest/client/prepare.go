@@ -30,6 +30,15 @@ func (c *Client) Prepare(ctx context.Context, script string) (guest.Preparation,
 	return p, nil
 }
 
+// PreparationLogCommand returns a shell command that prints the log of a guest that is being prepared.
+// The script may not have started yet.
+func PreparationLogCommand(follow bool) string {
+	if follow {
+		return fmt.Sprintf("until test -x %s; do sleep 1; done; exec %[1]s log --follow", guest.PrepareProgram)
+	}
+	return fmt.Sprintf("test ! -x %s || exec %[1]s log", guest.PrepareProgram)
+}
+
 // ConfigurePrepared is Configure for the first configuration after Prepare. If the guest's agent is too
 // old to start the prepared units, the call starts them first. Repeat the call if ctx ends meanwhile.
 func (c *Client) ConfigurePrepared(ctx context.Context, configuration guest.Configuration) (*guest.Status, error) {

@@ -1,0 +1,51 @@
+package client
+
+import (
+	"context"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// preparing reports whether a guest runs data.prepare, or has run it and awaits its configuration.
+func preparing(cc *v1alpha1.ComputeContract) bool {
+	if cc == nil || cc.Spec.Prepare == "" || compute.Adopted(cc) {
+		return false
+	}
+	return cc.Status.Receipt != nil && !RequestEnded(cc)
+}
+
+// PreparingGuest returns the guest whose log so far contains only the output of data.prepare, or nil.
+// During a move, that is the new guest. If wait is true, it first waits for a requested guest that has such
+// a script, and calls waiting. The argument contracts is the client that serves ComputeContracts.
+func (c *Client) PreparingGuest(ctx context.Context, contracts *Client, ref GuestRef, wait bool, waiting func(DeclaredGuest)) (found *v1alpha1.ComputeContract, err error) {
+	switch g := ref.(type) {
+	case DirectGuest:
+		if preparing(g.ComputeContract) {
+			found = g.ComputeContract
+		}
+	case DeclaredGuest:
+		if !g.Deployment.HasData(g.Contract) || g.Deployment.Declared(g.Contract).Data.Prepare == "" {
+			return nil, nil
+		}
+		if wait && g.Deployment.AwaitsGuest(g.Contract) {
+			waiting(g)
+		}
+		err = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+			var p *guestPair
+			d, err := c.Deployment(ctx, g.Deployment.Target)
+			if err == nil {
+				p, err = contracts.pair(ctx, DeclaredGuest{Deployment: d, Contract: g.Contract})
+			}
+			if wait && IsOutage(err) {
+				return false, nil
+			}
+			if err != nil {
+				return false, err
+			}
+			found = first([]*v1alpha1.ComputeContract{p.next, p.current}, preparing)
+			return found != nil || !wait || !d.AwaitsGuest(g.Contract), nil
+		})
+	}
+	return found, err
+}
