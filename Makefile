@@ -125,7 +125,7 @@ STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/s
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross test test-integration test-postgres test-console race fuzz e2e e2e-console e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node release: export GOGC := 400
+verify cross test test-integration test-postgres test-console race fuzz e2e e2e-console e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node release: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
@@ -133,7 +133,7 @@ GO_TEST = $(GO) test -count=1 -vet=off
 
 # verify mostly computes, so it runs beside the targets that mostly wait.
 GATE := gate-tools +verify e2e-guests test-console test-postgres test
-SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
+SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
 
 # `make test` leaves out the tests that the machine cannot run. In these targets, such tests fail.
 gate test-all test-integration: export STRICT := 1
@@ -199,6 +199,8 @@ ON_NODE = $(if $(filter ./...,$(PKGS)),$(NODE_PKGS),$(filter $(NODE_PKGS),$(PKGS
 # Each package starts its own control plane, so two packages at a time are enough.
 E2E_TEST = $(GO_TEST) -tags e2e -p 2 -timeout 15m $(ARGS)
 CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
+# The script that builds this image first builds services-bare.qcow2.
+SERVICE_IMAGES := bin/machine/services-installed.qcow2
 BROWSER := needs-console user-namespaces $(XTERM) $(WEB_TOOLS) build
 
 .PHONY: test-console
@@ -212,11 +214,12 @@ screenshot: $(BROWSER) ## Regenerate the README's screenshot, docs/console.png
 .PHONY: e2e
 e2e: ## Run all end-to-end suites below, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
-e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-standalone node
+e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
 e2e: $(if $(filter ./test/console ./internal/testutil/testbrowser,$(E2E_PKGS)),$(BROWSER))
 e2e: $(if $(filter ./internal/backup/% ./test/e2e/backups,$(E2E_PKGS)),needs-test bin/weed)
+e2e: $(if $(filter ./test/services ./internal/provider/qemu%,$(E2E_PKGS)),needs-qemu $(SERVICE_IMAGES))
 e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(filter-out ./internal/backup/%,$(E2E_PKGS))),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
 	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
 endif
@@ -251,12 +254,16 @@ e2e-tools: needs-test needs-tools user-namespaces ## Reach guests with rsync and
 	$(E2E_TEST) -run '^TestRsyncAndAnsible$$' ./internal/cmd/kubectlinfra
 
 .PHONY: e2e-qemu
-e2e-qemu: needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 ## Run guests as QEMU virtual machines, and test disk image conversion (requires root)
+e2e-qemu: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run guests as QEMU virtual machines, and test disk image conversion (requires root)
 	$(E2E_TEST) -timeout 60m ./internal/provider/qemu/... ./internal/guest/disk ./test/qemu
 
 .PHONY: e2e-debian
 e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the agent with Debian's OpenSSH and cloud-init, and rent a Debian machine (requires root)
 	$(E2E_TEST) -timeout 45m ./test/debian
+
+.PHONY: e2e-services
+e2e-services: needs-qemu build bin/kubectl $(SERVICE_IMAGES) ## Move, resize, roll back, undelete and lose the recipes in examples/ under a client's writes (requires root)
+	$(E2E_TEST) -timeout 90m ./test/services
 
 .PHONY: e2e-standalone
 e2e-standalone: needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kubectl bin/nfpm bin/machine/initrd bin/machine/cloud.qcow2 $(REFERENCE_PDS) ## Run the tutorial behind NAT, log in with OAuth, and install the package (requires root)
@@ -295,11 +302,11 @@ FUZZTIME ?= 2000x
 fuzz: $(REFERENCE_PDS) ## Run each fuzz target with mutated inputs (FUZZTIME=1m for longer)
 	hack/fuzz.sh $(FUZZTIME)
 
-BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane,$(PKGS))
+BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane ./test/bench/databases ./test/services,$(PKGS))
 
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench
-bench: needs-test needs-postgres needs-relay needs-qemu $(BROWSER) bin/machine/initrd bin/machine/cloud.qcow2 $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
+bench: needs-test needs-postgres needs-relay needs-qemu $(BROWSER) bin/weed bin/machine/initrd $(SERVICE_IMAGES) $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
 	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 90m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
 
 ##@ Check
@@ -425,6 +432,9 @@ bin/machine/initrd: hack/test-machine.sh
 bin/machine/cloud.qcow2: hack/test-cloud-image.sh
 	rm -rf $(@D)/_root
 	hack/test-cloud-image.sh $@ $(@D)/_root
+
+$(SERVICE_IMAGES): hack/test-service-images.sh bin/machine/cloud.qcow2
+	hack/test-service-images.sh $(@D)
 
 bin/machine/disk.qcow2: test/node/disk.sh bin/machine/initrd
 	test/node/disk.sh $(@D)

@@ -113,7 +113,7 @@ func run(t *testing.T, p *supervisor.Provider, d *provider.Deployment, token int
 	}
 	var g provider.Guest
 	timeout := testwait.Timeout
-	if strings.Contains(d.Spec.Workloads[0].Image, "cloud.qcow2") {
+	if strings.Contains(d.Spec.Workloads[0].Image, "cloud.qcow2") || strings.Contains(d.Spec.Workloads[0].Image, "services-") {
 		timeout = 10 * time.Minute
 	}
 	testwait.Within(t, timeout, string(phase), func() error {

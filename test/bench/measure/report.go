@@ -22,6 +22,7 @@ const (
 	Workspaces  = "Workspaces"
 	Store       = "PostgreSQL beside etcd"
 	Backups     = "Backups"
+	Services    = "Packaged services"
 	Notify      = "Notifications"
 	Names       = "HTTPS names"
 	Console     = "Console"
