@@ -228,7 +228,12 @@ func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOpt
 // restores reports whether an earlier command has started the restore of a backup, which is not complete.
 func (p *guestPair) restores(r *BackupRef) bool {
 	data := p.spec.Data
-	if data.From != r.Value() || p.current == nil || compute.Departing(p.current) {
+	source, _ := v1alpha1.ParseFrom(data.From) // The server has validated the value.
+	sameBackup := source.ID != "" && source.Repository == r.Repository && strings.HasPrefix(r.Backup.ID, source.ID)
+	if data.From != r.Value() && !sameBackup {
+		return false
+	}
+	if p.current == nil || compute.Departing(p.current) {
 		return false
 	}
 	spent := p.next == nil && p.remembered().AppliedFrom == data.RestoreKey()

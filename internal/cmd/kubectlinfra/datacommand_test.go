@@ -281,6 +281,11 @@ func testDataRefusals(t *testing.T, p plugin) {
 	refuses(`invalid backup "abc"`, "restore", "--from", "abc")
 	refuses("has no backup cccccccc", "restore", "--from", "cccccccc")
 	refuses(`has no contract "other"`, "backup", "other")
+	refuses("no move of contract db of infra refused is in progress", "move", "--stop-first")
+	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
+		s.Conditions = condition(v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice, "soon")
+	})
+	refuses("the host has announced the end", "restore", "--from", "latest", "--stop-first")
 
 	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
 		s.Conditions = condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonRepositoryMissing, "no backups")
@@ -289,6 +294,7 @@ func testDataRefusals(t *testing.T, p plugin) {
 	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
 		s.Conditions = condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, v1alpha1.ReasonStopped, "the guest is stopped")
 	})
+	p.change(t, g.name, func(o *v1alpha1.Infra) { o.Spec.Contracts[0].PowerState = v1alpha1.PowerStopped })
 	for _, args := range [][]string{{"backup"}, {"move", "--to", otherBidder}, {"restore", "--from", "latest"}} {
 		refuses("kubectl infra start refused db", args...)
 	}
@@ -308,20 +314,22 @@ func testDataRefusals(t *testing.T, p plugin) {
 }
 
 // The same backup is restored twice, and then a backup that the repository lacks. The second restore
-// must use a new value of data.from, and the third must leave the contract as it was.
+// must use a new token, and the third must leave the contract as it was.
 func testRestore(t *testing.T, p plugin) {
 	g := p.dataGuest(t, "rollback")
 	b := p.background(t, "restore", g.name, "--from", "aaaaaaaa")
 	b.shows(t, "(?s)is inconsistent.*Waiting for the controller")
 	require.Equal(t, "aaaaaaaa", g.contract(t).Data.From)
 	require.Contains(t, p.run(t, "restore", g.name, "--from", olderID, "--wait=false"), "restore requested (no change)")
+	first := g.contract(t).Data.RestoreKey()
 	next := g.addGuest(t, "new", p.PDS.DID, v1alpha1.DataActive, 2)
-	g.status(t, "new", func(s *v1alpha1.ComputeContractStatus) { s.Data.AppliedFrom = []string{"aaaaaaaa"} })
+	g.status(t, "new", func(s *v1alpha1.ComputeContractStatus) { s.Data.AppliedFrom = []string{"aaaaaaaa", first} })
 	g.report(t, func(s *v1alpha1.InfraStatus) { s.Requests = next })
 	b.shows(t, "contract/db restored\n")
 
 	p.run(t, "restore", g.name, "--from", "aaaaaaaa", "--wait=false")
-	require.Equal(t, "aaaaaaaa1", g.contract(t).Data.From)
+	second := g.contract(t).Data.RestoreKey()
+	require.NotEqual(t, first, second)
 
 	const missing = "gone/guest@cccccccc"
 	b = p.background(t, "restore", g.name, "--from", "gone@cccccccc")
@@ -335,7 +343,7 @@ func testRestore(t *testing.T, p plugin) {
 		s.Conditions[0].ObservedGeneration = cc.Generation
 	})
 	b.shows(t, "the backup does not exist: correct "+missing+"; the contract was reverted\n")
-	require.Equal(t, "aaaaaaaa1", g.contract(t).Data.From)
+	require.Equal(t, second, g.contract(t).Data.RestoreKey())
 }
 
 func testClone(t *testing.T, p plugin) {
@@ -346,7 +354,8 @@ func testClone(t *testing.T, p plugin) {
 	require.Contains(t, p.do(t.Context(), "backups", g.name, "--print-password").err, "read the key password of the Secret bucket")
 	p.run(t, "create", "copy", "--from", "source@latest", "--wait=false")
 	spec := p.get(t, "copy").Spec
-	require.Equal(t, &v1alpha1.ContractData{Paths: []string{"/srv"}, From: "source/db@bbbbbbbb"}, spec.Contracts[0].Data)
+	require.Equal(t, []string{"/srv"}, spec.Contracts[0].Data.Paths)
+	require.Regexp(t, "^source/db@bbbbbbbb#.", spec.Contracts[0].Data.RestoreKey())
 	require.Equal(t, secret, spec.Backups[0].SecretRef)
 }
 
