@@ -109,10 +109,10 @@ func (g *dataGuest) moveRow(b *testing.B, fullCopy time.Duration) measure.Row {
 	require.NotEmpty(b, reported, "the writer's output")
 	require.True(b, strings.HasPrefix(restored, reported), "the new guest has %d bytes of writes, want the %d reported bytes", len(restored), len(reported))
 	require.Equal(b, digest, next.run(b, digestScript), "the digest of the moved files")
-	downtime := time.Duration(numbers(b, next.run(b, "cat /root/started"))[0] - slices.Max(numbers(b, restored)))
+	handover := time.Duration(numbers(b, next.run(b, "cat /root/started"))[0] - slices.Max(numbers(b, restored)))
 	return measure.Row{
-		What: "Downtime of a move with 1 GiB backed up", Ours: measure.Round(downtime).String(), Theirs: "copying all of it: " + fullCopy.Round(time.Second).String(),
-		Ratio: ratio(downtime, fullCopy), Goal: "≤ 0.02",
+		What: "Handover of a move with 1 GiB backed up", Ours: measure.Round(handover).String(), Theirs: "copying all of it: " + fullCopy.Round(time.Second).String(),
+		Ratio: ratio(handover, fullCopy), Goal: "≤ 0.02",
 		Where: "the final backup, the restore of the difference, the check of the fence, the claim and the delivery of the user data, with their logins",
 	}
 }

@@ -3,6 +3,7 @@ package kubectlinfra
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -444,13 +445,15 @@ func TestCreateWithData(t *testing.T) {
       mkdir -p '/srv/a,b' '/srv/it'\''s'
 `
 	r := runOffline(t, "create", "copy", "--dry-run", "-o", "yaml", "--data", "/srv/a,b/", "--data", "/srv/it's", "--from", "db@aaaaaaaa")
-	require.Contains(t, r.out, want, r.err)
+	require.Contains(t, regexp.MustCompile(` +restoreToken: .*\n`).ReplaceAllString(r.out, ""), want, r.err)
+	require.Contains(t, runOffline(t, "create", "db", "--dry-run", "-o", "yaml", "--data", "/var/lib/postgresql").out, "- /etc/postgresql\n")
 	for args, want := range map[string]string{
-		"--data srv":                "must be an absolute path",
-		"--data /etc/app":           "belongs to the guest's system",
-		"--data /srv --data /srv/a": `overlaps "/srv"`,
-		"--data /srv --ttl 1h":      "an EphemeralInfra has no backups",
-		"--data /srv --from db@xyz": `invalid backup "db@xyz"`,
+		"--data srv":                   "must be an absolute path",
+		"--data /srv --prepare doc.go": "make #!/bin/sh its first line",
+		"--data /etc/ssh":              "belongs to the guest's system",
+		"--data /srv --data /srv/a":    `overlaps "/srv"`,
+		"--data /srv --ttl 1h":         "an EphemeralInfra has no backups",
+		"--data /srv --from db@xyz":    `invalid backup "db@xyz"`,
 	} {
 		assert.Contains(t, runOffline(t, strings.Fields("create copy --dry-run "+args)...).err, want, args)
 	}
