@@ -39,5 +39,5 @@ spec:
   - contract: guest
   checks:
   - contract: guest
-    exec: {command: [pg_isready, --quiet]}
+    exec: {command: [sh, -c, '/usr/lib/postgresql/*/bin/pg_isready']}
     timeoutSeconds: 30

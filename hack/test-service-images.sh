@@ -87,7 +87,8 @@ END
 mv initrd root/tmp
 chroot root sh -ec 'cd /tmp/initrd; find . | cpio --quiet -o -H newc >/boot/initrd; rm -r /tmp/initrd'
 cat >root/boot/grub/grub.cfg <<END
-linux /boot/$(basename root/boot/vmlinuz-*) program=/sbin/init console=ttyS0 quiet norandmaps mitigations=off no5lvl noxsave init_on_alloc=0 audit=0 cryptomgr.notests
+linux /boot/$(basename root/boot/vmlinuz-*) program=/sbin/init console=ttyS0 quiet norandmaps mitigations=off no5lvl noxsave init_on_alloc=0 \
+  highres=off audit=0 cryptomgr.notests
 initrd /boot/initrd
 boot
 END
@@ -121,6 +122,9 @@ exec /sbin/init
 END
 sed -i s,/sbin/init,/sbin/fast-init, root/boot/grub/grub.cfg
 ln -s ../infra-guest.service root/etc/systemd/system/multi-user.target.wants
-rm root/usr/bin/cloud-init root/usr/lib/systemd/system-generators/{cloud-init-generator,netplan}
+rm root/usr/bin/cloud-init root/usr/lib/systemd/system-generators/{cloud-init-generator,netplan,systemd-*}
+# With an init script, `systemctl enable` reloads systemd three times. A user session slows each login down.
+rm root/etc/init.d/*
+sed -i '/pam_systemd\|pam_motd/d' root/etc/pam.d/*
 chroot root systemctl --quiet mask systemd-udev-trigger.service systemd-networkd{.service,.socket,-wait-online.service} systemd-remount-fs.service
 save services-installed.qcow2

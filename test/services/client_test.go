@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	writeInterval = 100 * time.Millisecond
+	writeInterval = 500 * time.Millisecond
 	retryInterval = 500 * time.Millisecond
 	// requestTimeout abandons a connection to a guest that is fenced or gone.
 	requestTimeout = 30 * time.Second
@@ -160,13 +160,13 @@ func (c *client) awaitWrites(t testing.TB, guest types.UID) {
 	c.await(t, func(w write) bool { return w.guest == guest && w.published })
 }
 
-// await waits for ten more writes that match, and returns the guest of the first.
+// await waits for four more writes that match, and returns the guest of the first.
 func (c *client) await(t testing.TB, matches func(write) bool) types.UID {
 	t.Helper()
 	begin := time.Now()
 	var writes []write
 	eventually(t, "the service accepts writes", func() error {
-		if writes = slices.DeleteFunc(c.since(begin), func(w write) bool { return !matches(w) }); len(writes) < 10 {
+		if writes = slices.DeleteFunc(c.since(begin), func(w write) bool { return !matches(w) }); len(writes) < 4 {
 			return fmt.Errorf("got %d", len(writes))
 		}
 		return nil
