@@ -156,7 +156,7 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	case lacksData && cc.Spec.Prepare != "" && !compute.Data(cc).Prepared:
 		return Progress{Step: "Running data.prepare"}, nil
 	case lacksData:
-		return Progress{Step: "Preparing the data"}, nil
+		return Progress{Step: "Waiting for the data"}, nil
 	case cc.Status.Phase != v1alpha1.ComputeHeld, configured != nil && configured.Status == metav1.ConditionUnknown:
 		return Progress{Step: "Applying the user data"}, nil
 	}
