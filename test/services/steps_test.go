@@ -37,19 +37,12 @@ func TestRecipes(t *testing.T) {
 					writes := w.client.during(t, func() { step.run(w, t) })
 					require.Len(t, servers(writes), step.handovers+1, "the guests that served, in order")
 					t.Logf("the client saw a downtime of %.1f s", downtime(writes).Seconds())
-					w.requireNoProblems(t)
+					w.infra(t, "status") // fails if there is a problem
 				}) {
 					return
 				}
 			}
 		})
-	}
-}
-
-func (w *world) requireNoProblems(t testing.TB) {
-	t.Helper()
-	if status := w.Do(t, "", "infra", "status", w.name); status.Code != 0 {
-		t.Log("PROBLEM", status)
 	}
 }
 

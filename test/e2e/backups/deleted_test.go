@@ -42,8 +42,8 @@ func TestDeletedGuestsKeepTheirNames(t *testing.T) {
 	w.startHost(0)
 	dir := t.TempDir()
 	start := func() {
-		w.startServer()
-		w.startController("--controllers=deployments,requester", "--allow-private-guests", "--backup-dir="+dir, "--bidders="+w.hostDIDs()[0])
+		w.StartServer()
+		w.StartController("--controllers=deployments,requester", "--allow-private-guests", "--backup-dir="+dir, "--bidders="+w.hostDIDs()[0])
 	}
 	start()
 	g := w.createPrivateNotes("db")
@@ -51,7 +51,7 @@ func TestDeletedGuestsKeepTheirNames(t *testing.T) {
 	w.ssh("db", "echo kept >outside")
 	contracts := w.get("infra/db", ".spec.contracts}{.spec.backups")
 	require.Contains(t, w.Do(t, "", "infra", "delete", "db", "--yes").Err, "run: kubectl infra undelete db\n")
-	w.crash()
+	w.Crash()
 	start()
 
 	t.Log("read the backups of the deleted Infra")
@@ -86,7 +86,7 @@ func TestDeletedGuestsKeepTheirNames(t *testing.T) {
 	w.Run(t, "infra", "undelete", "db/front")
 	w.backUp("db", w.awaitGuest("db", g))
 	w.Run(t, "delete", "infra", "db", "--wait=false")
-	w.crash()
+	w.Crash()
 	start()
 	require.Equal(t, 2, strings.Count(w.Run(t, "infra", "undelete", "db"), "undeleted"))
 	require.Equal(t, []string{"started", "one"}, w.notes("db"))
@@ -150,8 +150,8 @@ func TestBackupsNameTheirOrphan(t *testing.T) {
 	w.backUp("db", g)
 	w.note("db", "newer")
 	password := w.Run(t, "infra", "backups", "db", "--print-password")
-	w.crash()
-	require.NoError(t, os.RemoveAll(filepath.Join(w.dataDir(), "etcd")))
+	w.Crash()
+	require.NoError(t, os.RemoveAll(filepath.Join(w.DataDir(), "etcd")))
 	w.startStandalone(w.hostDIDs())
 
 	w.shell("kubectl infra takeover")

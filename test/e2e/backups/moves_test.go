@@ -49,7 +49,7 @@ func TestRollbackWithACheckOnASharedPort(t *testing.T) {
 	address, err := testport.Free()
 	require.NoError(t, err)
 	_, port, _ := net.SplitHostPort(address)
-	w.write("serve.sh", "#!/bin/sh\nmkdir -p /srv/www\ntouch /srv/www/page\nbusybox httpd -p "+address+" -h /srv/www\n")
+	w.WriteFile("serve.sh", "#!/bin/sh\nmkdir -p /srv/www\ntouch /srv/www/page\nbusybox httpd -p "+address+" -h /srv/www\n")
 	w.shell("kubectl infra create web --data /srv/www --user-data serve.sh --check " + port + "/page")
 	w.shell("kubectl infra ssh web -- 'echo good >/srv/www/page' && kubectl infra backup web")
 	id := w.get("cc", ".items[0].status.data.lastRequest.backupID")

@@ -46,9 +46,9 @@ func TestResizeCloneRollBackMoveAndRelease(t *testing.T) {
 	t.Log("move, which must not repeat the rollback")
 	second := w.startHost(1)
 	w.note("web", "three")
-	w.Run(t, "infra", "move", "web", "front", "--to", second.account.DID, "--yes")
+	w.Run(t, "infra", "move", "web", "front", "--to", second.Account.DID, "--yes")
 	g = w.awaitGuest("web", g)
-	require.Equal(t, second.account.DID, g.host)
+	require.Equal(t, second.Account.DID, g.host)
 	require.Equal(t, []string{"started", "one", "started", "three", "started"}, w.notes("web"))
 
 	t.Log("delete the Infra, and create it again")
@@ -85,7 +85,7 @@ func TestFailoverAfterADeadHost(t *testing.T) {
 	}
 
 	g = w.failOver("web", g, first)
-	require.Equal(t, second.account.DID, g.host)
+	require.Equal(t, second.Account.DID, g.host)
 	require.Equal(t, []string{"started", "one", "started"}, w.notes("web"))
 }
 
@@ -101,7 +101,7 @@ func (w *world) failOver(infra string, g guest, first *host) guest {
 	})
 	// The requester would now wait ten minutes for the host's confirmation. To skip that wait, the
 	// host returns with a closed offer. The old guest is already released, so it takes no final backup.
-	first.startServer()
+	first.StartServer()
 	first.Run(w.t, "infra", "host", "drain", "--after=1h", "--reason=Unreliable power", "--yes")
 	first.startControllers()
 	return w.awaitGuest(infra, g)

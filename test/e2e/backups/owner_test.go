@@ -40,14 +40,14 @@ func newOwner(t *testing.T) *owner {
 
 func (o *owner) start() {
 	o.startStandalone(o.hostDIDs())
-	server, err := clientcmd.BuildConfigFromFlags("", o.kubeconfig())
+	server, err := clientcmd.BuildConfigFromFlags("", o.Kubeconfig())
 	require.NoError(o.t, err)
 	o.clock, o.stopNotifier = testreceiver.RunNotifier(o.t, server, notifier.Receivers{URLFile: o.inbox.URLFile})
 }
 
 func (o *owner) stop() {
 	o.stopNotifier()
-	o.crash()
+	o.Crash()
 }
 
 // awaitStatus runs `kubectl infra status` at the test's time, until it reports the given number of problems and the text.
@@ -56,7 +56,7 @@ func (o *owner) awaitStatus(count int, text string) []problem.Problem {
 	var list struct{ Items []problem.Problem }
 	o.until(fmt.Sprintf("status reports %d problems and %q", count, text), func() error {
 		var out bytes.Buffer
-		args := []string{"status", "-o", "json", "--kubeconfig", o.kubeconfig()}
+		args := []string{"status", "-o", "json", "--kubeconfig", o.Kubeconfig()}
 		code := kubectlinfra.Run(o.t.Context(), args, kubectlinfra.Streams{Out: &out, Err: &out, Clock: o.clock})
 		list.Items = nil
 		require.NoError(o.t, json.Unmarshal(out.Bytes(), &list), out.String())

@@ -42,7 +42,7 @@ func TestOwnerLearnsOfABlockedMoveBeforeAnEviction(t *testing.T) {
 
 	remedy := o.learns("the move is blocked", "web: Notice", 59*time.Minute)
 	first.Run(t, "infra", "status") // The host has asked for the drain.
-	o.shell(strings.Replace(remedy, "HOST", o.startHost(1).account.DID, 1))
+	o.shell(strings.Replace(remedy, "HOST", o.startHost(1).Account.DID, 1))
 	o.awaitGuest("web", g)
 	require.Equal(t, []string{"started", "one", "started"}, o.notes("web"))
 	o.learnsOfTheEnd()
@@ -51,9 +51,9 @@ func TestOwnerLearnsOfABlockedMoveBeforeAnEviction(t *testing.T) {
 func TestOwnerLearnsThatAGuestDoesNotBoot(t *testing.T) {
 	t.Parallel()
 	o := newOwner(t)
-	obstacle := o.write("obstacle", "")
-	agent := o.write("slow-agent", fmt.Sprintf("#!/bin/sh\nwhile [ \"$2\" = --dir ] && [ -e %q ]; do sleep 1; done\nexec %q \"$@\"\n",
-		obstacle, filepath.Join(o.root, "bin", "infra-guest")))
+	obstacle := o.WriteFile("obstacle", "")
+	agent := o.WriteFile("slow-agent", fmt.Sprintf("#!/bin/sh\nwhile [ \"$2\" = --dir ] && [ -e %q ]; do sleep 1; done\nexec %q \"$@\"\n",
+		obstacle, filepath.Join(o.Root, "bin", "infra-guest")))
 	require.NoError(t, os.Chmod(agent, 0o700))
 	o.startHost(0, "--guest-agent="+agent)
 	o.createNotes("web", "", "")
@@ -101,7 +101,7 @@ func TestOwnerLearnsOfAnOrphanBesideASecondGuest(t *testing.T) {
 	o.start()
 	o.shell("kubectl infra create web")
 
-	remedy := o.learns("run without a ComputeContract", "award "+award+" at "+h.account.DID, 0)
+	remedy := o.learns("run without a ComputeContract", "award "+award+" at "+h.Account.DID, 0)
 	require.Contains(t, o.shell(remedy), award)
 	o.shell(remedy + " --release " + award)
 	o.learnsOfTheEnd()
@@ -133,7 +133,7 @@ func TestOwnerLearnsNothingAboutHealthyGuests(t *testing.T) {
 	o.createNotes("web", "", "")
 	o.awaitGuest("web", guest{})
 	second := o.startHost(1)
-	for _, command := range []string{"create dev", "stop web", "start web", "move web --to " + second.account.DID, "delete web dev"} {
+	for _, command := range []string{"create dev", "stop web", "start web", "move web --to " + second.Account.DID, "delete web dev"} {
 		o.shell("kubectl infra " + command + " && kubectl infra status")
 		o.clock.Pass(t, 6*time.Minute)
 		require.Empty(t, append(o.inbox.Take(), o.fromService.Take()...), command)

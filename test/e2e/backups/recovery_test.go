@@ -26,8 +26,8 @@ func TestAdoptedAndUndeletedGuestsKeepTheirData(t *testing.T) {
 	w.note("web", "one")
 
 	t.Log("lose the store, and adopt the guest")
-	w.crash()
-	require.NoError(t, os.RemoveAll(filepath.Join(w.dataDir(), "etcd")))
+	w.Crash()
+	require.NoError(t, os.RemoveAll(filepath.Join(w.DataDir(), "etcd")))
 	w.startStandalone(w.hostDIDs())
 	w.await("infra/web", reasonOf(v1alpha1.ConditionExecuting), v1alpha1.ReasonOtherExecutor)
 	w.createNotes("web", "", "")
@@ -66,7 +66,7 @@ func TestAbortedMoveContinuesTheOldGuest(t *testing.T) {
 
 	w.edit("web", "contracts/0/userData", `"#!/bin/sh\necho broken >>/srv/notes/log\nexit 1\n"`)
 	w.await("computecontracts", ".items[*].spec.dataRole", "Fenced Fenced")
-	w.crash()
+	w.Crash()
 	w.startStandalone(w.hostDIDs())
 	w.Run(t, "infra", "move", "web", "front", "--abort", "--yes")
 	w.await("computecontracts", `.items[?(@.status.phase=="Held")].metadata.uid`, old.uid)

@@ -18,7 +18,7 @@ import (
 const withSecret = `"secretRef": {"name": "backups"},`
 
 // setSecret sets a key of the standalone service's Secret "backups".
-func (r requester) setSecret(key, value string) { r.write("data/secrets/backups/"+key, value) }
+func (r requester) setSecret(key, value string) { r.WriteFile("data/secrets/backups/"+key, value) }
 
 // stage ends an Infra's guest after a final backup.
 func (r requester) stage(infra string) {
@@ -50,7 +50,7 @@ func TestWrongStorageNeverYieldsAnEmptyGuest(t *testing.T) {
 	w.note("web", "one")
 	w.stage("web")
 
-	dir := filepath.Join(w.dataDir(), "backups")
+	dir := filepath.Join(w.DataDir(), "backups")
 	require.NoError(t, os.Rename(dir, dir+".unmounted"))
 	w.Run(t, "infra", "request", "web", "front")
 	w.requireWaiting(v1alpha1.ReasonStorageUnavailable)
@@ -96,7 +96,7 @@ func TestBackupsInS3(t *testing.T) {
 	g = w.awaitGuest("web", g)
 	require.Equal(t, []string{"started", "one", "started"}, w.notes("web"))
 	id := w.backUp("web", g)
-	require.NoDirExists(t, filepath.Join(w.dataDir(), "backups", "default"))
+	require.NoDirExists(t, filepath.Join(w.DataDir(), "backups", "default"))
 	restic := testrestic.Repository{Location: "s3:" + s3.URL() + "/web/front", Password: password, Env: s3.Env()}
 	restic.Check(t)
 	restored, err := os.ReadFile(filepath.Join(restic.Restore(t, id), "srv", "notes", "log"))

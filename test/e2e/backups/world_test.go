@@ -48,10 +48,10 @@ var lastHost atomic.Int32
 func (w *world) startHost(n int, controllerFlags ...string) *host {
 	h := &host{
 		installation: newInstallation(w.t, w.pds, w.pds.Accounts[1+n]),
-		tenant:       w.account.DID, address: fmt.Sprintf("127.0.1.%d", lastHost.Add(1)),
+		tenant:       w.Account.DID, address: fmt.Sprintf("127.0.1.%d", lastHost.Add(1)),
 	}
 	w.t.Cleanup(h.endGuests)
-	h.startServer()
+	h.StartServer()
 	h.startControllers(controllerFlags...)
 	h.RunIn(w.t, fmt.Sprintf(`{"apiVersion": "hosting.socialweb.computer/v1alpha1", "kind": "ComputeOffer", "metadata": {"name": "local"},
 		"spec": {"repoRef": {"name": "default"}, "provider": "local", "images": [{"name": "this-machine"}], "guestsPerRequester": 10, "requesters": [%q]}}`,
@@ -60,10 +60,10 @@ func (w *world) startHost(n int, controllerFlags ...string) *host {
 	return h
 }
 
-func (h *host) guestsDir() string { return filepath.Join(h.dir, "guests") }
+func (h *host) guestsDir() string { return filepath.Join(h.Dir, "guests") }
 
 func (h *host) startControllers(flags ...string) {
-	h.startController(append(flags,
+	h.StartController(append(flags,
 		"--controllers=bidder,hosting", "--local-guests-dir="+h.guestsDir(), "--local-guests-for="+h.tenant, "--local-guests-address="+h.address)...)
 }
 
@@ -75,14 +75,14 @@ func (h *host) endGuests() {
 
 // powerOff ends the host's processes and guests. The host publishes nothing about their end.
 func (h *host) powerOff() {
-	h.crash()
+	h.Crash()
 	h.endGuests()
 }
 
 // destroy powers the host off, and deletes its store and its guests' disks.
 func (h *host) destroy() {
 	h.powerOff()
-	require.NoError(h.t, os.RemoveAll(h.dataDir()))
+	require.NoError(h.t, os.RemoveAll(h.DataDir()))
 	require.NoError(h.t, os.RemoveAll(h.guestsDir()))
 }
 
