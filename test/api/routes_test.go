@@ -28,10 +28,12 @@ func TestRoutesArePrivate(t *testing.T) {
 	const path = infras + "/shop"
 	e.must(t, request{method: http.MethodPost, path: infras, body: deploymentJSON("Infra", "shop", `"contracts":[{"name":"front"}],`+shopRoute)})
 	e.awaitSync(t)
+	since := e.infra(t, "shop").Status.RoutedSince
+	require.Contains(t, since, "shop.example.net")
 	rev, hash := e.account.rev(t), v1alpha1.HashRouteToken("token")
 	e.must(t, request{method: http.MethodPatch, path: path, kind: "application/strategic-merge-patch+json",
 		body: `{"spec":{"routes":[{"host":"shop.example.net","links":[{"name":"alice","sha256":"` + hash + `"}]}]}}`})
-	e.merge(t, path+"/status", `{"status":{"gatewayURL":"https://*"}}`)
+	e.merge(t, path+"/status", `{"status":{"gatewayURL":"https://*","routedSince":{"shop.example.net":"2001-01-01T00:00:00.000000Z"}}}`)
 	e.awaitSync(t)
 	require.Equal(t, rev, e.account.rev(t), "a route must cause no commit")
 
@@ -43,8 +45,9 @@ func TestRoutesArePrivate(t *testing.T) {
 	require.Equal(t, []v1alpha1.Route{{
 		Host: "shop.example.net", Contract: "front", Port: 8080, Access: v1alpha1.RoutePrivate, Links: []v1alpha1.RouteLink{{Name: "alice", SHA256: hash}},
 	}}, got.Spec.Routes)
+	require.Equal(t, since, got.Status.RoutedSince, "only gaining a host may set the time")
 	repo := string(e.account.must(t, "com.atproto.sync.getRepo", url.Values{"did": {e.account.DID}}, nil).raw)
-	for _, word := range []string{"shop.example.net", hash, "gatewayURL"} {
+	for _, word := range []string{"shop.example.net", hash, "gatewayURL", "routedSince"} {
 		require.NotContains(t, repo, word)
 	}
 
@@ -116,7 +119,7 @@ func TestRouteWarnings(t *testing.T) {
 	require.Contains(t, edit(declared), "reachable without a link")
 	require.Empty(t, edit(declared+","+strings.Replace(shopRoute, "8080", `8080,"access":"Public"`, 1)))
 	require.Contains(t, warnings(request{method: http.MethodPost, path: groupPath + "/ephemeralinfras", body: deploymentJSON("EphemeralInfra", "shop", spec)}),
-		"also uses the host shop.example.net")
+		"already uses the host shop.example.net")
 
 	link := `8080,"links":[{"name":"alice","sha256":"` + v1alpha1.HashRouteToken("token") + `"}]`
 	for _, path := range []string{infras + "/shop", groupPath + "/ephemeralinfras/shop"} {

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-11228aa2.ephemeralinfras.socialweb.computer
+  name: v1alpha1-76eea1f5.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -560,6 +560,12 @@ spec:
                     - Private
                     - Public
                     type: string
+                  asLocalhost:
+                    description: asLocalhost presents requests to the service as if
+                      they were for localhost, which development servers require.
+                      It replaces the Host header, and an Origin header that is the
+                      route's own. Only a private route can set it.
+                    type: boolean
                   contract:
                     description: contract names the contract whose guest receives
                       the requests.
@@ -567,7 +573,7 @@ spec:
                   host:
                     description: host is a lower-case DNS name, without a wildcard,
                       scheme or port. It cannot be an IP address. If two deployments
-                      use the same host, the gateway serves neither.
+                      use the same host, the route that had it first keeps it.
                     type: string
                   links:
                     description: links lists up to 16 tokens that open a private route.
@@ -1200,6 +1206,16 @@ spec:
               x-kubernetes-list-map-keys:
               - contract
               x-kubernetes-list-type: map
+            routedSince:
+              additionalProperties:
+                description: MicroTime is version of Time with microsecond level precision.
+                format: date-time
+                type: string
+              description: routedSince maps the host of each route to the time at
+                which the deployment gained it. A route without an entry is older
+                than all routes that have one. Only the server writes this field.
+                Not published.
+              type: object
             states:
               description: states describes the guest of each contract. Not published.
               items:

@@ -35,7 +35,7 @@ func (w Warner) SharedHosts(ctx context.Context, obj, old runtime.Object) {
 		for _, item := range items {
 			for _, r := range added {
 				if other := deploymentOf(item); has(other, r.Host) && (other.kind != now.kind || other.Name != now.Name) {
-					warning.AddWarning(ctx, "", fmt.Sprintf("spec.routes: %s %q also uses the host %s, so the gateway serves neither: remove one of the routes", kind, other.Name, r.Host))
+					warning.AddWarning(ctx, "", fmt.Sprintf("spec.routes: %s %q already uses the host %s, so this route receives no requests: choose another host, or remove one of the routes", kind, other.Name, r.Host))
 				}
 			}
 		}

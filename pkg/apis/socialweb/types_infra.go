@@ -129,4 +129,7 @@ type InfraStatus struct {
 	Losses []GuestLoss
 	// refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.
 	RefusedAction string
+	// routedSince maps the host of each route to the time at which the deployment gained it. A route
+	// without an entry is older than all routes that have one. Only the server writes this field. Not published.
+	RoutedSince map[string]metav1.MicroTime
 }

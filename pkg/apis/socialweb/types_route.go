@@ -16,7 +16,7 @@ const (
 // name over SSH.
 type Route struct {
 	// host is a lower-case DNS name, without a wildcard, scheme or port. It cannot be an IP address.
-	// If two deployments use the same host, the gateway serves neither.
+	// If two deployments use the same host, the route that had it first keeps it.
 	Host string
 	// contract names the contract whose guest receives the requests.
 	Contract string
@@ -27,6 +27,10 @@ type Route struct {
 	Access RouteAccess
 	// links lists up to 16 tokens that open a private route. Remove a link to revoke it.
 	Links []RouteLink
+	// asLocalhost presents requests to the service as if they were for localhost, which development
+	// servers require. It replaces the Host header, and an Origin header that is the route's own. Only a
+	// private route can set it.
+	AsLocalhost bool
 }
 
 // RouteLink describes a token that opens a private route. The token itself is not stored.

@@ -1595,6 +1595,13 @@ func (in *InfraStatus) DeepCopyInto(out *InfraStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.RoutedSince != nil {
+		in, out := &in.RoutedSince, &out.RoutedSince
+		*out = make(map[string]v1.MicroTime, len(*in))
+		for key, val := range *in {
+			(*out)[key] = *val.DeepCopy()
+		}
+	}
 	return
 }
 

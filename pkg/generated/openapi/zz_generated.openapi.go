@@ -7613,6 +7613,20 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							Format:      "",
 						},
 					},
+					"routedSince": {
+						SchemaProps: spec.SchemaProps{
+							Description: "routedSince maps the host of each route to the time at which the deployment gained it. A route without an entry is older than all routes that have one. Only the server writes this field. Not published.",
+							Type:        []string{"object"},
+							AdditionalProperties: &spec.SchemaOrBool{
+								Allows: true,
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(v1.MicroTime{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"expiresAt": {
 						SchemaProps: spec.SchemaProps{
 							Description: "expiresAt is the deadline: the creation time plus ttlSeconds. It is fixed when the object is first observed. Published in the record.",
@@ -7637,7 +7651,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1.MicroTime{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -8863,11 +8877,25 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							Format:      "",
 						},
 					},
+					"routedSince": {
+						SchemaProps: spec.SchemaProps{
+							Description: "routedSince maps the host of each route to the time at which the deployment gained it. A route without an entry is older than all routes that have one. Only the server writes this field. Not published.",
+							Type:        []string{"object"},
+							AdditionalProperties: &spec.SchemaOrBool{
+								Allows: true,
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(v1.MicroTime{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1.MicroTime{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -9190,7 +9218,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Route(ref common.ReferenceCallback) comm
 				Properties: map[string]spec.Schema{
 					"host": {
 						SchemaProps: spec.SchemaProps{
-							Description: "host is a lower-case DNS name, without a wildcard, scheme or port. It cannot be an IP address. If two deployments use the same host, the gateway serves neither.",
+							Description: "host is a lower-case DNS name, without a wildcard, scheme or port. It cannot be an IP address. If two deployments use the same host, the route that had it first keeps it.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -9242,6 +9270,13 @@ func schema_pkg_apis_socialweb_v1alpha1_Route(ref common.ReferenceCallback) comm
 									},
 								},
 							},
+						},
+					},
+					"asLocalhost": {
+						SchemaProps: spec.SchemaProps{
+							Description: "asLocalhost presents requests to the service as if they were for localhost, which development servers require. It replaces the Host header, and an Origin header that is the route's own. Only a private route can set it.",
+							Type:        []string{"boolean"},
+							Format:      "",
 						},
 					},
 				},

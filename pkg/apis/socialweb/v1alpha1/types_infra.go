@@ -199,4 +199,8 @@ type InfraStatus struct {
 	// refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.
 	// +optional
 	RefusedAction string `json:"refusedAction,omitempty"`
+	// routedSince maps the host of each route to the time at which the deployment gained it. A route
+	// without an entry is older than all routes that have one. Only the server writes this field. Not published.
+	// +optional
+	RoutedSince map[string]metav1.MicroTime `json:"routedSince,omitempty"`
 }

@@ -17,7 +17,7 @@ const (
 // name over SSH.
 type Route struct {
 	// host is a lower-case DNS name, without a wildcard, scheme or port. It cannot be an IP address.
-	// If two deployments use the same host, the gateway serves neither.
+	// If two deployments use the same host, the route that had it first keeps it.
 	// +required
 	Host string `json:"host"`
 	// contract names the contract whose guest receives the requests.
@@ -38,6 +38,11 @@ type Route struct {
 	// +listType=map
 	// +listMapKey=name
 	Links []RouteLink `json:"links,omitempty" patchStrategy:"merge" patchMergeKey:"name"`
+	// asLocalhost presents requests to the service as if they were for localhost, which development
+	// servers require. It replaces the Host header, and an Origin header that is the route's own. Only a
+	// private route can set it.
+	// +optional
+	AsLocalhost bool `json:"asLocalhost,omitempty"`
 }
 
 // RouteLink describes a token that opens a private route. The token itself is not stored.

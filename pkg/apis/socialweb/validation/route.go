@@ -39,6 +39,10 @@ func validateRoutes(routes []socialweb.Route, path *field.Path) field.ErrorList 
 		errs = append(errs, validateServicePort(r.Port, at.Child("port"))...)
 		errs = append(errs, validateEnum(r.Access, []socialweb.RouteAccess{socialweb.RoutePrivate, socialweb.RoutePublic}, at.Child("access"))...)
 		errs = append(errs, validateLinks(r.Links, at.Child("links"))...)
+		if r.AsLocalhost && r.Access == socialweb.RoutePublic {
+			errs = append(errs, field.Invalid(at.Child("asLocalhost"), true,
+				"a public route cannot set it, because a service may trust requests for localhost: make the route private, or unset the field and configure the service to accept its name"))
+		}
 	}
 	return errs
 }

@@ -1054,6 +1054,11 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: routedSince
+      type:
+        map:
+          elementType:
+            namedType: io.k8s.apimachinery.pkg.apis.meta.v1.MicroTime
     - name: states
       type:
         list:
@@ -1467,6 +1472,11 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: routedSince
+      type:
+        map:
+          elementType:
+            namedType: io.k8s.apimachinery.pkg.apis.meta.v1.MicroTime
     - name: states
       type:
         list:
@@ -1591,6 +1601,9 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: Private
+    - name: asLocalhost
+      type:
+        scalar: boolean
     - name: contract
       type:
         scalar: string
@@ -1705,6 +1718,8 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: time
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+- name: io.k8s.apimachinery.pkg.apis.meta.v1.MicroTime
+  scalar: untyped
 - name: io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta
   map:
     fields:

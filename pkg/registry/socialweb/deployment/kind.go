@@ -35,6 +35,7 @@ func common(resource, singular, short string, p parts) registry.Kind {
 			_, t := p(to)
 			_, f := p(from)
 			t.Record, t.RequestedSince = f.Record.DeepCopy(), maps.Clone(f.RequestedSince)
+			t.RoutedSince = maps.Clone(f.RoutedSince)
 			if ended := meta.FindStatusCondition(f.Conditions, socialweb.ConditionRecordEnded); ended != nil {
 				meta.SetStatusCondition(&t.Conditions, *ended)
 			}
@@ -45,14 +46,16 @@ func common(resource, singular, short string, p parts) registry.Kind {
 			}
 		},
 		Complete: func(ctx context.Context, obj, old runtime.Object) {
-			spec, _ := p(obj)
+			spec, status := p(obj)
 			if old == nil {
 				completeStates(spec, &socialweb.InfraSpec{})
+				trackHosts(status, spec.Routes, nil)
 				completeNew(ctx, spec)
 				return
 			}
 			was, _ := p(old)
 			completeStates(spec, was)
+			trackHosts(status, spec.Routes, was.Routes)
 			complete(ctx, spec, was, registry.IsManifest(obj))
 		},
 		Created: func(sent, is runtime.Object) []string {

@@ -187,6 +187,20 @@ func (b *EphemeralInfraStatusApplyConfiguration) WithRefusedAction(value string)
 	return b
 }
 
+// WithRoutedSince puts the entries into the RoutedSince field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, the entries provided by each call will be put on the RoutedSince field,
+// overwriting an existing map entries in RoutedSince field with the same key.
+func (b *EphemeralInfraStatusApplyConfiguration) WithRoutedSince(entries map[string]v1.MicroTime) *EphemeralInfraStatusApplyConfiguration {
+	if b.InfraStatusApplyConfiguration.RoutedSince == nil && len(entries) > 0 {
+		b.InfraStatusApplyConfiguration.RoutedSince = make(map[string]v1.MicroTime, len(entries))
+	}
+	for k, v := range entries {
+		b.InfraStatusApplyConfiguration.RoutedSince[k] = v
+	}
+	return b
+}
+
 // WithExpiresAt sets the ExpiresAt field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the ExpiresAt field is set to the value of the last call.

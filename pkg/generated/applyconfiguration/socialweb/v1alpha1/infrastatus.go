@@ -3,6 +3,7 @@
 package v1alpha1
 
 import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	v1 "k8s.io/client-go/applyconfigurations/meta/v1"
 	socialwebv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -49,6 +50,9 @@ type InfraStatusApplyConfiguration struct {
 	Losses []GuestLossApplyConfiguration `json:"losses,omitempty"`
 	// refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.
 	RefusedAction *string `json:"refusedAction,omitempty"`
+	// routedSince maps the host of each route to the time at which the deployment gained it. A route
+	// without an entry is older than all routes that have one. Only the server writes this field. Not published.
+	RoutedSince map[string]metav1.MicroTime `json:"routedSince,omitempty"`
 }
 
 // InfraStatusApplyConfiguration constructs a declarative configuration of the InfraStatus type for use with
@@ -212,5 +216,19 @@ func (b *InfraStatusApplyConfiguration) WithLosses(values ...*GuestLossApplyConf
 // If called multiple times, the RefusedAction field is set to the value of the last call.
 func (b *InfraStatusApplyConfiguration) WithRefusedAction(value string) *InfraStatusApplyConfiguration {
 	b.RefusedAction = &value
+	return b
+}
+
+// WithRoutedSince puts the entries into the RoutedSince field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, the entries provided by each call will be put on the RoutedSince field,
+// overwriting an existing map entries in RoutedSince field with the same key.
+func (b *InfraStatusApplyConfiguration) WithRoutedSince(entries map[string]metav1.MicroTime) *InfraStatusApplyConfiguration {
+	if b.RoutedSince == nil && len(entries) > 0 {
+		b.RoutedSince = make(map[string]metav1.MicroTime, len(entries))
+	}
+	for k, v := range entries {
+		b.RoutedSince[k] = v
+	}
 	return b
 }

@@ -13,7 +13,7 @@ import (
 // name over SSH.
 type RouteApplyConfiguration struct {
 	// host is a lower-case DNS name, without a wildcard, scheme or port. It cannot be an IP address.
-	// If two deployments use the same host, the gateway serves neither.
+	// If two deployments use the same host, the route that had it first keeps it.
 	Host *string `json:"host,omitempty"`
 	// contract names the contract whose guest receives the requests.
 	Contract *string `json:"contract,omitempty"`
@@ -24,6 +24,10 @@ type RouteApplyConfiguration struct {
 	Access *socialwebv1alpha1.RouteAccess `json:"access,omitempty"`
 	// links lists up to 16 tokens that open a private route. Remove a link to revoke it.
 	Links []RouteLinkApplyConfiguration `json:"links,omitempty"`
+	// asLocalhost presents requests to the service as if they were for localhost, which development
+	// servers require. It replaces the Host header, and an Origin header that is the route's own. Only a
+	// private route can set it.
+	AsLocalhost *bool `json:"asLocalhost,omitempty"`
 }
 
 // RouteApplyConfiguration constructs a declarative configuration of the Route type for use with
@@ -74,5 +78,13 @@ func (b *RouteApplyConfiguration) WithLinks(values ...*RouteLinkApplyConfigurati
 		}
 		b.Links = append(b.Links, *values[i])
 	}
+	return b
+}
+
+// WithAsLocalhost sets the AsLocalhost field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the AsLocalhost field is set to the value of the last call.
+func (b *RouteApplyConfiguration) WithAsLocalhost(value bool) *RouteApplyConfiguration {
+	b.AsLocalhost = &value
 	return b
 }
