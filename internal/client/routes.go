@@ -38,7 +38,7 @@ var routeBackoff = wait.Backoff{Duration: 20 * time.Millisecond, Factor: 2, Jitt
 type RouteTable struct {
 	client      *Client
 	deployments []*Deployment
-	// Routes is ordered by host.
+	// Routes is ordered by host. Among the routes of one host, the one that had it first comes first.
 	Routes []Route
 }
 
@@ -77,8 +77,19 @@ func (c *Client) Routes(ctx context.Context) (*RouteTable, error) {
 			t.Routes = append(t.Routes, t.Describe(d, r))
 		}
 	}
-	slices.SortStableFunc(t.Routes, func(a, b Route) int { return cmp.Compare(a.Host, b.Host) })
+	slices.SortStableFunc(t.Routes, func(a, b Route) int {
+		return cmp.Or(cmp.Compare(a.Host, b.Host), a.Deployment.Status.RoutedSince[a.Host].Compare(b.Deployment.Status.RoutedSince[b.Host].Time))
+	})
 	return t, nil
+}
+
+// Holds reports whether a deployment has a route for a host, and had it before all other deployments.
+func (t *RouteTable) Holds(d *Deployment, host string) bool {
+	return d.hasHost(host) && d.HostRival(host, t.deployments) == nil
+}
+
+func (d *Deployment) hasHost(host string) bool {
+	return slices.ContainsFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == host })
 }
 
 // Find returns the deployment that a reference names.
@@ -105,10 +116,8 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 	if err := d.CheckGateway(); err != nil {
 		add("%v", err)
 	}
-	for _, other := range t.deployments {
-		if other.Target != d.Target && slices.ContainsFunc(other.Spec.Routes, func(o v1alpha1.Route) bool { return o.Host == r.Host }) {
-			add("%s also uses this host, so the gateway serves neither: remove one of the routes", other.Describe())
-		}
+	if rival := d.HostRival(r.Host, t.deployments); rival != nil {
+		add("%s already uses this host, so this route receives no requests: choose another host, or remove one of the routes", rival.Describe())
 	}
 	contract := d.Declared(r.Contract)
 	if contract == nil {
@@ -123,6 +132,14 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 		add("port %d is reachable without a link: remove it from the contract's ports", r.Port)
 	}
 	return out
+}
+
+// HostRival returns a deployment that keeps the gateway from serving d's route for a host, or nil. Such
+// a deployment gained the host no later than d.
+func (d *Deployment) HostRival(host string, all []*Deployment) *Deployment {
+	return first(all, func(other *Deployment) bool {
+		return other.hasHost(host) && other.Target != d.Target && !other.Status.RoutedSince[host].After(d.Status.RoutedSince[host].Time)
+	})
 }
 
 // CheckGateway returns an error if no gateway serves the deployment's routes.

@@ -31,6 +31,7 @@ const (
 	ReasonNoGuest    = "NoGuest"
 	ReasonNotApplied = "ChangeNotApplied"
 	ReasonSlow       = "OperationOverdue"
+	ReasonHostTaken  = "HostTaken"
 	ReasonUnreadable = "Unreadable"
 )
 

@@ -23,6 +23,8 @@ type exposeOptions struct {
 	host, output string
 	// accessGiven is true if the command line contains --public with any value.
 	public, accessGiven, remove bool
+	// asLocalhostGiven is true if the command line contains --as-localhost with any value.
+	asLocalhost, asLocalhostGiven bool
 }
 
 // newExpose returns `kubectl infra expose`.
@@ -39,6 +41,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 		Args: cobra.MaximumNArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.accessGiven = cmd.Flags().Changed("public")
+			o.asLocalhostGiven = cmd.Flags().Changed("as-localhost")
 			if err := cmp.Or(o.parse(f, args), o.checkFlags()); err != nil {
 				return usage(cmd, "%v", err)
 			}
@@ -60,6 +63,8 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&o.host, "host", "", "The DNS name. On a development server, it defaults to NAME.localhost.")
 	cmd.Flags().BoolVar(&o.public, "public", false, "Admit everyone. To make a public route private again, specify --public=false.")
+	cmd.Flags().BoolVar(&o.asLocalhost, "as-localhost", false,
+		"Present the requests of a private route as if they were for localhost. Use it if the service answers 403, as JupyterLab and Vite do.")
 	cmd.Flags().BoolVar(&o.remove, "remove", false, "Remove the route and its links.")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "", "Output format of the list. One of: (json, yaml).")
 	completeFlag(cmd, "host", f.completeRoutes(func(r client.Route, _ []string) []string { return []string{r.Host} }))
@@ -93,6 +98,8 @@ func (o *exposeOptions) checkFlags() error {
 		return errors.New("--public cannot be combined with --remove: remove one of the flags")
 	case o.accessGiven && o.port == 0:
 		return errors.New("--public requires a guest and a port: specify both, as `kubectl infra expose` lists them")
+	case o.asLocalhostGiven && (o.remove || o.port == 0):
+		return errors.New("--as-localhost applies only when you expose a port: specify a guest and a port, without --remove")
 	case o.host != "" && o.ref.Name != "" && o.port == 0 && !o.remove:
 		return errors.New("specify the port on which the service listens in the guest")
 	case o.remove && o.host == "" && o.ref.Name == "":
@@ -138,6 +145,7 @@ func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable) (out cl
 	for _, old := range t.Routes {
 		switch moved := old.Contract != r.Contract || old.Port != r.Port; {
 		case old.Host != r.Host:
+		case old.Deployment != d && t.Holds(d, r.Host):
 		case old.Deployment != d:
 			return out, fmt.Errorf("%s already uses the host %s: choose another --host, or run `kubectl infra expose %s --host %[2]s --remove`", old.Deployment.Describe(), r.Host, old.Guest)
 		case moved && o.host == "":
@@ -145,11 +153,14 @@ func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable) (out cl
 		case moved && old.Access == v1alpha1.RoutePublic && !o.accessGiven:
 			return out, fmt.Errorf("%s is public: specify --public to publish port %d instead, or --public=false to make the route private", r.Host, r.Port)
 		default:
-			r.Access, r.Links = old.Access, old.Links
+			r.Access, r.Links, r.AsLocalhost = old.Access, old.Links, old.AsLocalhost
 		}
 	}
 	if o.accessGiven {
 		r.Access = map[bool]v1alpha1.RouteAccess{true: v1alpha1.RoutePublic, false: v1alpha1.RoutePrivate}[o.public]
+	}
+	if o.asLocalhostGiven {
+		r.AsLocalhost = o.asLocalhost
 	}
 	return t.Describe(d, r), nil
 }

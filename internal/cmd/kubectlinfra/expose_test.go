@@ -101,6 +101,13 @@ func testRouteAccess(t *testing.T, p plugin) {
 	p.refuses(t, "shop.example is public", "expose shop 5432 --host shop.example")
 	p.refuses(t, "infra shop already uses the host", "expose rival 80 --host shop.example")
 	require.Equal(t, v1alpha1.RoutePrivate, access("80", "--public=false"))
+
+	access("80", "--as-localhost")
+	access("80")
+	require.True(t, p.get(t, "shop").Spec.Routes[0].AsLocalhost)
+	p.refuses(t, "a public route cannot set it", "expose shop 80 --public")
+	p.refuses(t, "specify a guest and a port", "expose shop --as-localhost")
+	require.Equal(t, v1alpha1.RoutePublic, access("80", "--public", "--as-localhost=false"))
 }
 
 func testRouteProblems(t *testing.T, p plugin) {
@@ -114,9 +121,15 @@ func testRouteProblems(t *testing.T, p plugin) {
 		o.Spec.Routes = []v1alpha1.Route{{Host: "broken.example", Contract: "gone", Port: 80}}
 	})
 	list := p.run(t, "expose")
-	require.Regexp(t, "broken/front .*no gateway.*infra twin also uses.*state Staged.*reachable without a link", list)
-	require.Regexp(t, "twin/gone .*infra broken also uses.*no contract gone.*no link is valid", list)
-	p.refuses(t, "2 deployments use the host", "share broken.example")
+	require.Regexp(t, "broken/front .*no gateway.*state Staged.*reachable without a link", list)
+	require.Regexp(t, "twin/gone .*infra broken already uses.*no contract gone.*no link is valid", list)
+	require.NotContains(t, list, "twin already uses")
+	status := p.do(t.Context(), "status").out
+	require.Regexp(t, `expose \S*twin --host broken.example --remove`, status)
+	require.NotContains(t, status, "twin already uses")
+	p.run(t, "share", "broken.example")
+	p.run(t, "expose", "broken", "front", "81", "--host", "broken.example")
+	require.Len(t, p.get(t, "broken").Spec.Routes[0].Links, 2)
 	p.run(t, "expose", "twin/gone", "--remove")
 	require.Len(t, p.get(t, "broken").Spec.Routes, 1)
 }

@@ -105,7 +105,7 @@ func (o *shareOptions) share(ctx context.Context, c *client.Client) error {
 		switch {
 		case err != nil:
 			return nil, err
-		case len(routes) > 1:
+		case !t.Holds(routes[0].Deployment, o.host):
 			return nil, fmt.Errorf("%d deployments use the host %s: keep one route, and remove the others with kubectl infra expose NAME --host %[2]s --remove", len(routes), o.host)
 		case routes[0].Access == v1alpha1.RoutePublic:
 			return nil, fmt.Errorf("%s is public, so it needs no link: share %s", o.host, routes[0].URL)
