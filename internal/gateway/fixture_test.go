@@ -3,6 +3,7 @@ package gateway
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -61,6 +62,11 @@ type world struct {
 
 // start runs a gateway with one deployment, whose private route has a link that expires in an hour.
 func start(t *testing.T, trusted ...string) *world {
+	return startWith(t, func(*Gateway) {}, trusted...)
+}
+
+// startWith is like start, and calls configure before the gateway runs.
+func startWith(t *testing.T, configure func(*Gateway), trusted ...string) *world {
 	t.Parallel()
 	w := &world{T: t, api: fake.NewSimpleClientset(), agent: testguest.Start(t, nil), clock: testingclock.NewFakeClock(time.Now())}
 	service := httptest.NewServer(http.HandlerFunc(w.serve))
@@ -75,9 +81,10 @@ func start(t *testing.T, trusted ...string) *world {
 			return nil, guestlogin.ErrNoCertificate
 		}
 		return client.Dial(ctx, client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: signer})
-	}, proxies)
+	}, proxies, DefaultLimits())
 	require.NoError(t, err)
 	w.gateway.clock = w.clock
+	configure(w.gateway)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	w.address = listener.Addr().String()
@@ -124,8 +131,25 @@ func (w *world) serve(rw http.ResponseWriter, r *http.Request) {
 		}
 	case "/huge":
 		rw.Header().Set("Huge", strings.Repeat("x", proxy.MaxHeaderBytes))
+	case "/upload":
+		if r.URL.Query().Has("early") {
+			_ = http.NewResponseController(rw).EnableFullDuplex()
+			rw.(http.Flusher).Flush()
+		}
+		n, _ := io.Copy(io.Discard, r.Body)
+		fmt.Fprint(rw, n, " ", r.Trailer.Get("Sum"))
+	case "/raw":
+		conn, _, _ := rw.(http.Hijacker).Hijack()
+		fmt.Fprint(conn, strings.Join(r.Header["Want-Line"], "\r\n"), "\r\n\r\n")
+		_ = conn.Close()
+	case "/abort":
+		panic(http.ErrAbortHandler)
 	default:
-		rw.Header()["Set-Cookie"] = r.Header["Want-Cookie"]
+		for name, values := range r.Header {
+			if wanted, ok := strings.CutPrefix(name, "Want-"); ok {
+				rw.Header()[wanted] = values
+			}
+		}
 	}
 }
 
@@ -246,7 +270,7 @@ func (w *world) socket(headers ...string) net.Conn {
 	conn := w.send("GET "+host+"/socket", append(headers, upgrade...)...)
 	r := w.read(conn)
 	require.Equal(w, http.StatusSwitchingProtocols, r.status)
-	require.Empty(w, r.header["Set-Cookie"])
+	require.Equal(w, []string{"a=1"}, r.header["Set-Cookie"])
 	w.echo(conn)
 	return conn
 }

@@ -8,6 +8,7 @@ package gateway
 
 import (
 	"cmp"
+	"container/list"
 	"context"
 	"errors"
 	"net"
@@ -30,8 +31,6 @@ import (
 )
 
 const (
-	// MaxStreams limits the concurrent requests to all guests together.
-	MaxStreams = 512
 	// sweepInterval is how often the open streams are checked for expired links.
 	sweepInterval = time.Second
 	// shutdownGrace is the time in which open requests can finish when the gateway stops.
@@ -53,6 +52,8 @@ type Config struct {
 	TrustedProxies []string
 	// AllowPrivate allows guests at loopback, link-local and private addresses.
 	AllowPrivate bool
+	// Limits defaults to DefaultLimits.
+	Limits Limits
 }
 
 type loginFunc func(context.Context, *v1alpha1.ComputeContract) (*client.Client, error)
@@ -63,16 +64,17 @@ type Gateway struct {
 	factories []framework.InformerFactory
 	runner    *framework.Runner[key]
 	trusted   proxy.Trusted
+	limits    Limits
 	login     loginFunc
 	clock     clock.PassiveClock
-	// loginTimeout replaces proxy.ConnectTimeout in tests.
-	loginTimeout time.Duration
+	// Tests replace these durations.
+	loginTimeout, turnLength time.Duration
 	// logins owns the goroutines of the SSH connections.
 	logins sync.WaitGroup
 
 	mu      sync.Mutex
-	streams map[*stream]struct{}
-	guests  map[guestKey]*guest // nil after the gateway has stopped
+	streams map[*stream]*list.Element // the values are the entries in the shares
+	guests  map[guestKey]*guest       // nil after the gateway has stopped
 }
 
 // New returns a Gateway. It does not contact the server.
@@ -91,10 +93,11 @@ func New(c Config) (*Gateway, error) {
 	if err := errors.Join(serverErr, err); err != nil {
 		return nil, err
 	}
-	return newGateway(deploymentSource, contractSource, guestlogin.Login{Contracts: contracts, Dialer: pdsnet.NewDialer(c.AllowPrivate)}.Dial, trusted)
+	login := guestlogin.Login{Contracts: contracts, Dialer: pdsnet.NewDialer(c.AllowPrivate)}
+	return newGateway(deploymentSource, contractSource, login.Dial, trusted, cmp.Or(c.Limits, DefaultLimits()))
 }
 
-func newGateway(deploymentSource, contractSource versioned.Interface, login loginFunc, trusted proxy.Trusted) (*Gateway, error) {
+func newGateway(deploymentSource, contractSource versioned.Interface, login loginFunc, trusted proxy.Trusted, limits Limits) (*Gateway, error) {
 	registerMetrics()
 	options := append(framework.InformerOptions(), externalversions.WithTransform(trim))
 	deployments := externalversions.NewSharedInformerFactoryWithOptions(deploymentSource, 0, options...)
@@ -105,8 +108,8 @@ func newGateway(deploymentSource, contractSource versioned.Interface, login logi
 			contracts: contracts.Socialweb().V1alpha1().ComputeContracts().Informer(),
 		},
 		factories: []framework.InformerFactory{deployments, contracts}, runner: framework.NewRunner[key]("infra_gateway", 1, clock.RealClock{}),
-		trusted: trusted, login: login, clock: clock.RealClock{}, streams: map[*stream]struct{}{}, guests: map[guestKey]*guest{},
-		loginTimeout: proxy.ConnectTimeout,
+		trusted: trusted, login: login, clock: clock.RealClock{}, streams: map[*stream]*list.Element{}, guests: map[guestKey]*guest{},
+		limits: limits, loginTimeout: proxy.ConnectTimeout, turnLength: turnLength,
 	}
 	var errs []error
 	for _, informer := range g.routes.informers() {
@@ -124,6 +127,7 @@ func (g *Gateway) Run(ctx context.Context, listener net.Listener) error {
 	defer stop()
 	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
 	server, served := proxy.NewServer(requests, g), make(chan error, 1)
+	server.BufferMiB, server.StallTimeout = g.limits.BufferMiB, g.limits.StallTimeout
 	go func() {
 		defer stop()
 		err := server.Serve(listener)
@@ -154,11 +158,12 @@ func (g *Gateway) Run(ctx context.Context, listener net.Listener) error {
 	return errors.Join(err, <-served)
 }
 
-// stream is a request that is being forwarded.
+// stream is a request that is queued or being forwarded.
 type stream struct {
 	visit
-	port   int32
+	route  *v1alpha1.Route
 	guest  *guest
+	site   *site
 	cancel context.CancelCauseFunc
 }
 
@@ -167,32 +172,29 @@ type stream struct {
 func (g *Gateway) open(ctx context.Context, s *stream) *proxy.Error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	contract, port, refusal := g.routes.resolve(s.visit, g.clock.Now())
+	contract, route, refusal := g.routes.resolve(s.visit, g.clock.Now())
 	switch {
 	case refusal != nil:
 		return refusal
 	case g.guests == nil:
 		return errNotReady
-	case len(g.streams) >= MaxStreams:
-		return proxy.ErrBusy
 	}
 	k := keyOf(contract)
 	if g.guests[k] == nil {
 		g.guests[k] = g.newGuest(ctx, contract)
 		g.runner.Queue.Add(key{})
 	}
-	s.port, s.guest = port, g.guests[k]
-	s.guest.hosts.Insert(s.host)
-	g.streams[s] = struct{}{}
-	openStreams.Inc()
+	s.route, s.guest, s.site = route, g.guests[k], g.guests[k].site(s.host)
+	if !g.admit(s) {
+		return errBusy
+	}
 	return nil
 }
 
 func (g *Gateway) release(s *stream) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	delete(g.streams, s)
-	openStreams.Dec()
+	g.remove(s)
 }
 
 // sweep closes each stream that would not be admitted now, and each connection to a guest that has lost
@@ -202,19 +204,20 @@ func (g *Gateway) sweep(context.Context, key) (requeueAt time.Time, err error) {
 	defer g.mu.Unlock()
 	now := g.clock.Now()
 	for s := range g.streams {
-		if contract, port, refusal := g.routes.resolve(s.visit, now); refusal != nil {
-			s.cancel(refusal)
-		} else if port != s.port || keyOf(contract) != s.guest.key {
-			s.cancel(errNoGuest)
+		if contract, route, refusal := g.routes.resolve(s.visit, now); refusal != nil {
+			g.end(s, refusal)
+		} else if route.Port != s.route.Port || keyOf(contract) != s.guest.key {
+			g.end(s, errNoGuest)
 		}
 	}
 	for k, guest := range g.guests {
-		for host := range guest.hosts {
+		for host, site := range guest.sites {
 			if contract := g.routes.guestFor(host); contract == nil || keyOf(contract) != k {
-				guest.hosts.Delete(host)
+				site.proxy.Close()
+				delete(guest.sites, host)
 			}
 		}
-		if len(guest.hosts) == 0 {
+		if len(guest.sites) == 0 {
 			guest.close()
 			delete(g.guests, k)
 		}

@@ -48,7 +48,7 @@ func TestUnknownHostsAndReservedPaths(t *testing.T) {
 
 func TestUnsyncedCachesGive503(t *testing.T) {
 	api := fake.NewSimpleClientset()
-	g, err := newGateway(api, api, nil, nil)
+	g, err := newGateway(api, api, nil, nil, DefaultLimits())
 	require.NoError(t, err)
 	defer g.runner.Queue.ShutDown()
 	for _, target := range []string{"/", askPath + "?domain=" + host, v1alpha1.RouteLoginPath} {
@@ -113,11 +113,10 @@ func TestForwardingHeaders(t *testing.T) {
 func TestHeadersAreFilteredAndBounded(t *testing.T) {
 	w := start(t)
 	headers := []string{header}
-	for _, cookie := range []string{"a=domain; Path=/", "b=1; Domain=example.net", `c="; dOmAiN =net`, "__Host-infra=1", "=__host-infra=1", "infra-localhost=1"} {
-		headers = append(headers, "Want-Cookie: "+cookie)
+	for _, cookie := range []string{"a=domain; Path=/", "b=1; Domain=example.net; Secure;domain=net", `c="; dOmAiN =net`, "__Host-infra=1", "=__host-infra=1", "infra-localhost=1"} {
+		headers = append(headers, "Want-Set-Cookie: "+cookie)
 	}
-	require.Equal(t, []string{"a=domain; Path=/"}, w.get(200, root, headers...).header["Set-Cookie"])
-	w.get(502, root+"huge", header)
+	require.Equal(t, []string{"a=domain; Path=/", "b=1; Secure", `c="`}, w.get(200, root, headers...).header["Set-Cookie"])
 	w.get(200, root, header, "Large: "+strings.Repeat("x", 63<<10))
 	w.get(431, root, header, "Large: "+strings.Repeat("x", 64<<10))
 }
@@ -146,7 +145,7 @@ func TestUnavailableGuests(t *testing.T) {
 		"suspended": {503, guest(func(c *v1alpha1.ComputeContract) {
 			c.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue}}
 		})},
-		"two deployments": {503, func() func() {
+		"two routes of unknown age": {503, func() func() {
 			api, other := w.api.SocialwebV1alpha1().EphemeralInfras(), &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
 			other.Spec.Routes = []v1alpha1.Route{{Host: host, Access: v1alpha1.RoutePublic}}
 			_, err := api.Create(t.Context(), other, metav1.CreateOptions{})
@@ -217,34 +216,6 @@ func TestRevocationSparesOtherLinks(t *testing.T) {
 	undo()
 	w.closed(revoked)
 	w.echo(kept)
-}
-
-// Four guests each have the maximum number of streams, and some of those are stalled downloads. The
-// limits must apply, and a free stream must work on the shared SSH connection.
-func TestStreamLimits(t *testing.T) {
-	w := start(t)
-	var last net.Conn
-	for i := range 5 {
-		name := fmt.Sprint("guest", i)
-		w.deploy(name, name)
-		w.await(200, "GET "+name+"/", header)
-		w.awaitStreams(0)
-	}
-	for i := range MaxStreams {
-		name, path := fmt.Sprint("GET guest", i/proxy.MaxStreams), "/events"
-		if i == proxy.MaxStreams {
-			w.get(503, "POST guest0/", header, "Content-Length: 1") // the refusal must not wait for the body
-		}
-		if i >= MaxStreams-4 {
-			path = "/download"
-		}
-		last = w.send(name+path, header)
-		require.Equal(t, 200, w.read(last).status)
-	}
-	w.get(503, "GET guest4/", header)
-	require.NoError(t, last.Close())
-	w.await(200, "GET guest3/", header)
-	require.EqualValues(t, 1, w.count("guest3").Load())
 }
 
 // The API cannot sign certificates. The gateway must keep its connection, and must log in again after

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
@@ -38,9 +37,10 @@ type guest struct {
 	gateway  *Gateway
 	key      guestKey
 	contract *v1alpha1.ComputeContract
-	proxy    *proxy.Proxy
-	// hosts contains the names that have led to this guest. The gateway's lock guards it.
-	hosts sets.Set[string]
+	// sites has an entry for each name that has led to this guest, and streams counts their streams. The
+	// gateway's lock guards both.
+	sites   map[string]*site
+	streams int
 	// ctx is canceled when the guest is closed.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -58,10 +58,19 @@ type connection struct {
 }
 
 func (g *Gateway) newGuest(ctx context.Context, contract *v1alpha1.ComputeContract) *guest {
-	created := &guest{gateway: g, key: keyOf(contract), contract: contract, hosts: sets.New[string]()}
+	created := &guest{gateway: g, key: keyOf(contract), contract: contract, sites: map[string]*site{}}
 	created.ctx, created.cancel = context.WithCancel(klog.NewContext(context.Background(), klog.FromContext(ctx).WithValues("computeContract", contract.Name)))
-	created.proxy = proxy.New(created.dial, g.trusted)
 	return created
+}
+
+// site returns the state of a route, and creates it if necessary.
+func (g *guest) site(host string) *site {
+	if g.sites[host] == nil {
+		p := proxy.New(g.dial, g.gateway.trusted)
+		p.StallTimeout = g.gateway.limits.StallTimeout
+		g.sites[host] = &site{proxy: p, turns: make(chan struct{}, g.gateway.limits.RouteConcurrency)}
+	}
+	return g.sites[host]
 }
 
 // close ends the SSH connection and its streams. No login starts afterwards.

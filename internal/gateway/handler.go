@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -51,15 +52,43 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	case slices.ContainsFunc(reserved, func(prefix string) bool { return strings.HasPrefix(dir, prefix) }):
 		refusal = errNotFound
 	default:
-		s := &stream{visit: g.visitOf(r), cancel: cancel}
-		if refusal = g.open(ctx, s); refusal == nil {
-			defer g.release(s)
-			s.guest.proxy.Serve(w, r.WithContext(ctx), int(s.port))
-		}
+		refusal = g.forward(w, r.WithContext(ctx), &stream{visit: g.visitOf(r), cancel: cancel})
 	}
 	if refusal != nil {
-		refusal.ServeHTTP(w, r)
+		refuse(w, r, refusal)
 	}
+}
+
+// forward sends a request to its guest, or returns the reason for refusing it.
+func (g *Gateway) forward(w http.ResponseWriter, r *http.Request, s *stream) *proxy.Error {
+	if refusal := g.open(r.Context(), s); refusal != nil {
+		return refusal
+	}
+	defer g.release(s)
+	done, refusal := g.awaitTurn(r.Context(), s)
+	if refusal != nil {
+		return refusal
+	}
+	defer done()
+	// Any other password belongs to the service. The zero time makes an expired link match too.
+	if _, password, _ := r.BasicAuth(); validLink(s.route, hashAll(password), time.Time{}) != nil {
+		r.Header.Del("Authorization")
+	}
+	s.site.proxy.ServeRoute(w, r, proxy.Route{Port: int(s.route.Port), Private: s.route.Access != v1alpha1.RoutePublic, AsLocalhost: s.route.AsLocalhost})
+	return nil
+}
+
+func refuse(w http.ResponseWriter, r *http.Request, refusal *proxy.Error) {
+	switch {
+	case refusal != errUnauthorized:
+	case r.Header.Get("Service-Worker") == "script":
+		servePassiveWorker(w)
+		return
+	case r.Header.Get("Sec-Fetch-Site") == "":
+		// git sends its password only after a challenge. A browser would hide the page behind a dialog.
+		w.Header().Set("WWW-Authenticate", `Basic realm="The password is the token of a link"`)
+	}
+	refusal.ServeHTTP(w, r)
 }
 
 // hostname returns the name in a Host header, in the form of a route's host.
@@ -107,24 +136,27 @@ type visit struct {
 	hashes []string
 	// crossOrigin is true for a write or a WebSocket from another origin.
 	crossOrigin bool
+	// upgrade is true for a WebSocket.
+	upgrade bool
 }
 
 func (g *Gateway) visitOf(r *http.Request) visit {
-	tokens := []string{r.Header.Get(proxy.TokenHeader)}
+	_, password, _ := r.BasicAuth()
+	tokens := []string{r.Header.Get(proxy.TokenHeader), password}
 	for _, cookie := range r.Cookies() {
 		if len(tokens) < maxTokens && (cookie.Name == proxy.Cookie || cookie.Name == proxy.LocalCookie && g.plainLocalhost(r)) {
 			tokens = append(tokens, cookie.Value)
 		}
 	}
-	checked := *r
-	if r.Header.Get("Upgrade") != "" {
+	checked, upgrade := *r, r.Header.Get("Upgrade") != ""
+	if upgrade {
 		checked.Method = http.MethodPost // a WebSocket can write
 	}
 	// CrossOriginProtection ignores the scheme if a browser omits Sec-Fetch-Site.
 	if origin := r.Header.Get("Origin"); g.trusted.HTTPS(r) && strings.HasPrefix(origin, "http:") {
 		checked.Host = ""
 	}
-	return visit{host: hostname(r.Host), hashes: hashAll(tokens...), crossOrigin: new(http.CrossOriginProtection).Check(&checked) != nil}
+	return visit{host: hostname(r.Host), hashes: hashAll(tokens...), upgrade: upgrade, crossOrigin: new(http.CrossOriginProtection).Check(&checked) != nil}
 }
 
 // hashAll returns the hashes of the tokens that are not empty.

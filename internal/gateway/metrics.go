@@ -17,7 +17,7 @@ var (
 	}, []string{"code"})
 	openStreams = metrics.NewGauge(&metrics.GaugeOpts{
 		Name:           "infra_gateway_streams",
-		Help:           "Requests and WebSockets that the gateway is forwarding.",
+		Help:           "Requests and WebSockets that the gateway has queued or is forwarding.",
 		StabilityLevel: metrics.ALPHA,
 	})
 	loginResults = metrics.NewCounterVec(&metrics.CounterOpts{

@@ -28,6 +28,8 @@ type Options struct {
 	Listen string
 	// TrustedProxies lists IP addresses and CIDR ranges.
 	TrustedProxies []string
+	// Limits has its own flags and validation.
+	Limits Limits
 }
 
 // Validate returns all errors in the options. The arguments name the two settings.

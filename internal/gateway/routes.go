@@ -42,7 +42,7 @@ func trim(o any) (any, error) {
 
 func trimDeployment(m *metav1.ObjectMeta, spec *v1alpha1.InfraSpec, status *v1alpha1.InfraStatus) {
 	m.Annotations, m.Labels = nil, nil
-	*spec, *status = v1alpha1.InfraSpec{Routes: spec.Routes}, v1alpha1.InfraStatus{Requests: status.Requests, Replacements: status.Replacements}
+	*spec, *status = v1alpha1.InfraSpec{Routes: spec.Routes}, v1alpha1.InfraStatus{Requests: status.Requests, Replacements: status.Replacements, RoutedSince: status.RoutedSince}
 }
 
 func deploymentOf(o any) *lifecycle.Deployment {
@@ -67,35 +67,43 @@ func lookup(informer cache.SharedIndexInformer, name string) []any {
 	return found
 }
 
-// find returns the only route for a host.
+// find returns the route that had a host first. It returns errConflict if the order is unknown.
 func (r routes) find(host string) (*lifecycle.Deployment, *v1alpha1.Route, *proxy.Error) {
-	switch found := append(lookup(r.infras, host), lookup(r.ephemeral, host)...); len(found) {
-	case 0:
-		return nil, nil, errNotFound
-	case 1:
-		d := deploymentOf(found[0])
-		return d, &d.Spec.Routes[slices.IndexFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == host })], nil
+	var found []*lifecycle.Deployment
+	for _, o := range append(lookup(r.infras, host), lookup(r.ephemeral, host)...) {
+		found = append(found, deploymentOf(o))
 	}
-	return nil, nil, errConflict
+	byAge := func(a, b *lifecycle.Deployment) int {
+		return a.Status.RoutedSince[host].Compare(b.Status.RoutedSince[host].Time)
+	}
+	slices.SortFunc(found, byAge)
+	switch {
+	case len(found) == 0:
+		return nil, nil, errNotFound
+	case len(found) > 1 && byAge(found[0], found[1]) == 0:
+		return nil, nil, errConflict
+	}
+	d := found[0]
+	return d, &d.Spec.Routes[slices.IndexFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == host })], nil
 }
 
-// resolve returns the guest and the port that may answer a visit. It checks the token first, so that a
+// resolve returns the guest and the route that may answer a visit. It checks the access first, so that a
 // stranger learns nothing about the guest.
-func (r routes) resolve(v visit, now time.Time) (*v1alpha1.ComputeContract, int32, *proxy.Error) {
+func (r routes) resolve(v visit, now time.Time) (*v1alpha1.ComputeContract, *v1alpha1.Route, *proxy.Error) {
 	d, route, refusal := r.find(v.host)
 	switch {
 	case refusal != nil:
-		return nil, 0, refusal
+		return nil, nil, refusal
 	case route.Access == v1alpha1.RoutePublic:
+	case v.crossOrigin: // A cross-site write has no cookie either, but a new link would not help.
+		return nil, nil, errCrossOrigin
 	case validLink(route, v.hashes, now) == nil:
-		return nil, 0, errUnauthorized
-	case v.crossOrigin:
-		return nil, 0, errCrossOrigin
+		return nil, nil, errUnauthorized
 	}
 	if contract := r.serving(d, route.Contract); contract != nil {
-		return contract, route.Port, nil
+		return contract, route, nil
 	}
-	return nil, 0, errNoGuest
+	return nil, nil, errNoGuest
 }
 
 // validLink returns an unexpired link that has one of the hashes, or nil. The comparison need not take

@@ -16,6 +16,8 @@ type Gateway struct {
 	Listener net.Listener
 	// TrustedProxies lists the IP addresses and CIDR ranges whose X-Forwarded-* headers are accepted.
 	TrustedProxies []string
+	// Limits defaults to gateway.DefaultLimits.
+	Limits gateway.Limits
 	// Relay, if set, forwards a relay's loopback port to Listener.
 	Relay *relay.Tunnel
 	// RelayChanged is called after the result of Relay.Err changes. It is required with Relay.
@@ -27,7 +29,8 @@ type Gateway struct {
 func startGateway(ctx context.Context, running *runGroup, server *rest.Config, c *Components) (string, error) {
 	rules := c.Controllers.Requester
 	g, err := gateway.New(gateway.Config{
-		Server: server, TrustedProxies: c.Gateway.TrustedProxies, AllowPrivate: c.Controllers.Network.AllowPrivate || rules != nil && rules.AllowPrivate,
+		Server: server, TrustedProxies: c.Gateway.TrustedProxies, Limits: c.Gateway.Limits,
+		AllowPrivate: c.Controllers.Network.AllowPrivate || rules != nil && rules.AllowPrivate,
 	})
 	if err != nil {
 		return "", err

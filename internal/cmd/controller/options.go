@@ -82,7 +82,7 @@ func NewOptions() *Options {
 		QPS:     100,
 		Burst:   200,
 		Events:  true,
-		Gateway: gateway.Options{TrustedProxies: gateway.Loopback()},
+		Gateway: gateway.Options{TrustedProxies: gateway.Loopback(), Limits: gateway.DefaultLimits()},
 		Notify:  notifier.Receivers{Format: notifier.FormatText},
 		Election: config.LeaderElectionConfiguration{
 			LeaderElect:       true,
@@ -127,6 +127,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"deployments over HTTP. A proxy in front must terminate TLS. If empty, routes are not served.")
 	fs.StringSliceVar(&o.Gateway.TrustedProxies, "gateway-trusted-proxies", o.Gateway.TrustedProxies,
 		"IP addresses and networks (CIDR) of the proxies whose X-Forwarded-* headers the gateway accepts.")
+	o.Gateway.Limits.AddFlags(fs)
 	fs.StringVar(&o.Notify.URLFile, "notify-url-file", o.Notify.URLFile, "Absolute path of a file with a URL. The leader sends a POST to "+
 		"that URL when a problem of the default workspace appears, daily while it lasts, and when it ends.")
 	fs.StringVar(&o.Notify.Format, "notify-format", o.Notify.Format, "Format of the messages: text for ntfy, or json for a Slack-compatible webhook.")
@@ -137,7 +138,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 
 // Validate returns all errors in the options.
 func (o *Options) Validate() error {
-	errs := append(o.validateControllers(), o.validateNotify(), o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"))
+	errs := append(o.validateControllers(), o.validateNotify(), o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"), o.Gateway.Limits.ValidateFlags())
 	if o.Workers < 1 {
 		errs = append(errs, fmt.Errorf("--concurrent-syncs %d: must be 1 or more", o.Workers))
 	}

@@ -72,7 +72,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 		return o.runControllers(ctx, cluster, health, c)
 	}
 	g, err := gateway.New(gateway.Config{
-		Server: c.Server, Contracts: c.Contracts, TrustedProxies: o.Gateway.TrustedProxies, AllowPrivate: o.Market.AllowPrivateGuests,
+		Server: c.Server, Contracts: c.Contracts, TrustedProxies: o.Gateway.TrustedProxies, Limits: o.Gateway.Limits, AllowPrivate: o.Market.AllowPrivateGuests,
 	})
 	if err != nil {
 		return err

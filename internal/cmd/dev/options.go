@@ -107,7 +107,7 @@ func NewOptions() *Options {
 		KCP:              apiserver.NewKCPOptions(),
 		ComputeContracts: true,
 		Controller:       true,
-		Gateway:          gateway.Options{TrustedProxies: gateway.Loopback()},
+		Gateway:          gateway.Options{TrustedProxies: gateway.Loopback(), Limits: gateway.DefaultLimits()},
 		Out:              os.Stdout,
 		Clock:            clock.RealClock{},
 	}
@@ -138,6 +138,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"With --guests, defaults to "+gateway.DefaultAddress+", or to a free port if that port is in use.")
 	fs.StringSliceVar(&o.Gateway.TrustedProxies, "gateway-trusted-proxies", o.Gateway.TrustedProxies,
 		"IP addresses and networks (CIDR) of the proxies whose X-Forwarded-* headers the gateway accepts.")
+	o.Gateway.Limits.AddFlags(fs)
 	fs.StringVar(&o.PDS, "pds", o.PDS, "Base URL of a PDS to use instead of the embedded one. Requires --identifier and "+
 		"--password-file.")
 	fs.StringVar(&o.Identifier, "identifier", o.Identifier, "Handle or DID of the account at --pds.")

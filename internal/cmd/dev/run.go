@@ -58,7 +58,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 			return err
 		}
 		defer listener.Close() //nolint:errcheck // the gateway has usually closed it
-		c.Gateway = &installation.Gateway{Listener: listener, TrustedProxies: o.Gateway.TrustedProxies}
+		c.Gateway = &installation.Gateway{Listener: listener, TrustedProxies: o.Gateway.TrustedProxies, Limits: o.Gateway.Limits}
 		c.Controllers.GatewayURL = fmt.Sprintf("http://*.localhost:%d", listener.Addr().(*net.TCPAddr).Port)
 	}
 	return in.Serve(ctx, c)

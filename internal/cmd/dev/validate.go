@@ -26,7 +26,7 @@ func (o *Options) Validate() error {
 	}
 	errs = append(errs, o.KCP.Validate()...)
 	errs = append(errs, o.checkMachines()...)
-	if err := o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"); err != nil {
+	if err := errors.Join(o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"), o.Gateway.Limits.ValidateFlags()); err != nil {
 		errs = append(errs, err)
 	}
 	switch {

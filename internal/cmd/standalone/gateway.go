@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"time"
 
 	"k8s.io/klog/v2"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
@@ -20,6 +22,11 @@ type Gateway struct {
 	Listen         string        `json:"listen,omitempty"`
 	TrustedProxies []string      `json:"trustedProxies,omitempty"`
 	Relay          *GatewayRelay `json:"relay,omitempty"`
+
+	MaxRequests      *int   `json:"maxRequests,omitempty"`
+	RouteConcurrency *int   `json:"routeConcurrency,omitempty"`
+	BufferMiB        *int   `json:"bufferMiB,omitempty"`
+	StallTimeout     string `json:"stallTimeout,omitempty"`
 }
 
 // GatewayRelay forwards a loopback port of an SSH server to the gateway.
@@ -35,6 +42,19 @@ func (g *Gateway) options() gateway.Options {
 		o.TrustedProxies = gateway.Loopback()
 	}
 	return o
+}
+
+// limits returns the gateway's limits, or their errors.
+func (g *Gateway) limits() (l gateway.Limits, err error) {
+	l = gateway.DefaultLimits()
+	l.MaxRequests = ptr.Deref(g.MaxRequests, l.MaxRequests)
+	l.RouteConcurrency = ptr.Deref(g.RouteConcurrency, l.RouteConcurrency)
+	l.BufferMiB = ptr.Deref(g.BufferMiB, l.BufferMiB)
+	if l.StallTimeout, err = time.ParseDuration(cmp.Or(g.StallTimeout, l.StallTimeout.String())); err != nil {
+		return l, fmt.Errorf("gateway.stallTimeout %q: must be a duration, such as 5m", g.StallTimeout)
+	}
+	err = l.Validate("gateway.maxRequests", "gateway.routeConcurrency", "gateway.bufferMiB", "gateway.stallTimeout")
+	return l, err
 }
 
 // gatewayRelay returns the gateway's relay, which defaults to the offer's, and its port.
@@ -53,6 +73,9 @@ func (c *Config) validateGateway(p *problems) {
 	}
 	if err := c.Gateway.options().Validate("gateway.listen", "gateway.trustedProxies"); err != nil {
 		*p = append(*p, err)
+	}
+	if _, err := c.Gateway.limits(); err != nil {
+		p.add("%v", err)
 	}
 	if c.Gateway.Relay == nil {
 		return
@@ -73,6 +96,9 @@ func (c *Config) validateGateway(p *problems) {
 func (c *Config) openGateway(ctx context.Context) (_ *installation.Gateway, err error) {
 	o := c.Gateway.options()
 	g := &installation.Gateway{TrustedProxies: o.TrustedProxies}
+	if g.Limits, err = c.Gateway.limits(); err != nil {
+		return nil, err
+	}
 	if c.Gateway.Relay != nil {
 		key, err := os.ReadFile(c.path(relayKeyFile))
 		if err != nil {

@@ -15,10 +15,12 @@ type Error struct {
 var (
 	// ErrBadGateway means that the guest or its port did not give a valid response.
 	ErrBadGateway = &Error{http.StatusBadGateway, "The service did not answer. If it is yours, check that it listens on the guest's loopback interface at the configured port."}
-	// ErrBusy means that a limit on concurrent requests was reached.
-	ErrBusy = &Error{http.StatusServiceUnavailable, "The service has too many open requests. Try again later."}
 
-	errMethod = &Error{http.StatusMethodNotAllowed, "The CONNECT method is not supported."}
+	errMethod       = &Error{http.StatusMethodNotAllowed, "The CONNECT method is not supported."}
+	errStalled      = &Error{http.StatusRequestTimeout, "The upload has stalled. Send the request again."}
+	errLargeHeaders = &Error{http.StatusBadGateway, "The headers of the service's response exceed 64 KiB. If the service is yours, make it send smaller headers."}
+	errProtocol     = &Error{http.StatusBadGateway, "The service did not answer with valid HTTP/1.1, which is the only protocol that reaches a guest at this address. " +
+		"gRPC and other protocols require a port that the contract declares."}
 )
 
 func (e *Error) Error() string { return e.Message }

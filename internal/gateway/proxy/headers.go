@@ -51,6 +51,14 @@ func (t Trusted) HTTPS(r *http.Request) bool {
 	return t.sent(r) && r.Header.Get("X-Forwarded-Proto") == "https"
 }
 
+// origin returns the origin at which the visitor sent a request.
+func (t Trusted) origin(r *http.Request) string {
+	if t.HTTPS(r) {
+		return "https://" + r.Host
+	}
+	return "http://" + r.Host
+}
+
 // setForwarded tells the guest where a request came from, and removes what a visitor may have forged.
 func (t Trusted) setForwarded(pr *httputil.ProxyRequest) {
 	for name := range pr.Out.Header {
@@ -85,13 +93,17 @@ func removeCredentials(h http.Header) {
 	}
 }
 
-// filterCookies drops each Set-Cookie header that could affect another name or replace a token. It
-// does not use the parser of net/http, which rejects cookies that browsers accept.
+// filterCookies drops each cookie that could replace a token, and removes the Domain attribute, with which a
+// cookie would reach other names. It does not use the parser of net/http, which rejects cookies that browsers accept.
 func filterCookies(h http.Header) {
-	h["Set-Cookie"] = slices.DeleteFunc(h["Set-Cookie"], func(line string) bool {
-		parts := strings.Split(line, ";")
-		return isOurs(parts[0]) || slices.ContainsFunc(parts[1:], func(attribute string) bool { return hasName(attribute, "Domain") })
-	})
+	var kept []string
+	for _, line := range h["Set-Cookie"] {
+		if parts := strings.Split(line, ";"); !isOurs(parts[0]) {
+			attributes := slices.DeleteFunc(parts[1:], func(attribute string) bool { return hasName(attribute, "Domain") })
+			kept = append(kept, strings.Join(slices.Concat(parts[:1], attributes), ";"))
+		}
+	}
+	h["Set-Cookie"] = kept
 }
 
 // isOurs reports whether NAME=VALUE is a token's cookie. A browser returns the nameless cookie
