@@ -15,8 +15,8 @@ cp package.json package-lock.json "$work"
 from=$work/node_modules/@xterm to=static/terminal/xterm
 rm -rf "$to"
 mkdir "$to"
-cp "$from/xterm/lib/xterm.js" "$from/xterm/css/xterm.css" "$from/addon-fit/lib/addon-fit.js" "$to"
+cp "$from/xterm/lib/xterm.js" "$from/xterm/css/xterm.css" "$from/addon-fit/lib/addon-fit.js" "$from/addon-unicode11/lib/addon-unicode11.js" "$to"
 # make checks the last file.
-for package in xterm addon-fit; do
+for package in xterm addon-fit addon-unicode11; do
   printf '@xterm/%s\n\n%s\n\n' "$package" "$(<"$from/$package/LICENSE")"
 done >"$to/LICENSE.xterm"

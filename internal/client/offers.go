@@ -32,6 +32,8 @@ const maxReceiptPages = 10
 // characters.
 type Offer struct {
 	Images, LargestGuest, Price string
+	// ImageNames lists the images without quotes, so a caller must check them. The first is the default.
+	ImageNames []string
 	// Region is empty if the offering has no region.
 	Region string
 	// RefreshedAt is zero if the offering's timestamp is invalid.
@@ -91,6 +93,9 @@ func readOffer(ctx context.Context, repo *atproto.Client) (*Offer, error) {
 		summary.Price = "unreadable"
 	} else if price.Currency != "" {
 		summary.Price = price.String()
+	}
+	for _, image := range o.Images {
+		summary.ImageNames = append(summary.ImageNames, image.Name)
 	}
 	if o.Region != nil {
 		summary.Region = printable.Quote(*o.Region)

@@ -13,16 +13,14 @@ import (
 
 const fieldManager = "kubectl-infra"
 
+// maxImages limits the suggested images of one host.
+const maxImages = 64
+
 // action describes a verb for a guest. It returns the zero value for an unknown verb. If the value
 // is empty, the command has a placeholder.
 func (o *Options) action(g *guest, verb, value string) Action {
 	a := Action{Verb: verb, Key: g.key(), UID: string(g.d.Meta.UID), Value: value}
-	name, argument := text(g.Name), func(placeholder string) string {
-		if safeWord.MatchString(value) {
-			return value
-		}
-		return placeholder
-	}
+	name := text(g.Name)
 	switch verb {
 	case "start":
 		a.Label, a.Command = "Start", o.command("start %s", g.Name)
@@ -33,18 +31,18 @@ func (o *Options) action(g *guest, verb, value string) Action {
 	case "backup":
 		a.Label, a.Command = "Back up now", o.command("backup %s", g.Name)
 	case "open":
-		a.Label, a.Input, a.Command = "Open port", "Port", o.command("ssh %s -N -L %[2]s:localhost:%[2]s", g.Name, argument("PORT"))
+		a.Label, a.Input, a.Command = "Open port", "Port", o.command("ssh %s -N -L %[2]s:localhost:%[2]s", g.Name, wordOr(value, "PORT"))
 		a.Title = "Open a port of " + name
 	case "close":
-		a.Label = "Close port " + value
+		a.Label = "Close"
 	case "delete":
 		a.Label, a.Confirm, a.Command = "Delete", name, o.command("delete %s", g.Name)
 		a.Warning = "This deletes the guest. " + g.d.Fate(g.Contract, false)
 	case "restore":
-		a.Label, a.Confirm, a.Command = "Restore", name, o.command("restore %s --from %s", g.Name, argument("ID"))
+		a.Label, a.Confirm, a.Command = "Restore", name, o.command("restore %s --from %s", g.Name, wordOr(value, "ID"))
 		a.Warning = "This replaces the guest with a guest that has the data of this backup. The old guest first takes a final backup. Its other files are not kept."
 	case "move":
-		a.Label, a.Input, a.Confirm, a.Command = "Move", "New host (handle or DID)", name, o.command("move %s --to %s", g.Name, argument("HOST"))
+		a.Label, a.Input, a.Confirm, a.Command = "Move", "New host (handle or DID)", name, o.command("move %s --to %s", g.Name, wordOr(value, "HOST"))
 		a.Warning = "This replaces the guest with a guest at another host. The contract declares no data, so the new guest has an empty disk."
 		if g.d.HasData(g.Contract) {
 			a.Warning = text("This replaces the guest with a guest at another host. Only " + strings.Join(g.d.Declared(g.Contract).Data.Paths, ", ") +
@@ -55,7 +53,7 @@ func (o *Options) action(g *guest, verb, value string) Action {
 		a.Title = a.Label + " of " + name
 		a.Warning = "This ends the new guest, whose writes are lost. The old guest continues."
 	default:
-		return Action{}
+		return o.routeAction(g, a)
 	}
 	if a.Title == "" && a.Confirm != "" {
 		a.Title = a.Label + " " + name
@@ -134,6 +132,8 @@ func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) 
 	case "close":
 		result.Message = g.Name + " no longer serves port " + a.Value
 		s.ports.close(g, a.Value)
+	default:
+		return s.actOnRoute(ctx, g, a, r.Fields)
 	}
 	if err != nil && explain(err).status == http.StatusUnprocessableEntity {
 		if _, now := s.read(ctx, r.Key, r.UID); errors.Is(now, errReplaced) { // The deployment was replaced during the action.
@@ -229,10 +229,16 @@ func (s *Server) offers(r *http.Request) (*Offers, error) {
 		}
 	}
 	t := Table{Title: "Offers", Columns: []string{"Host", "Images", "Largest", "Price", "Region", "Seen", "Kept", "Failed", "DID"}, Empty: "No host with an offer is known."}
+	var images []Image
 	for _, l := range listed {
 		if f := l.Offer; f != nil {
 			t.add(l.DID, nil, l.Name, f.Images, f.LargestGuest, f.Price, f.Region, timeText(f.RefreshedAt), f.Kept, f.Failed, l.DID)
+			for _, name := range f.ImageNames[:min(len(f.ImageNames), maxImages)] {
+				if text(name) == name {
+					images = append(images, Image{Name: name, Host: text(l.Name), DID: l.DID})
+				}
+			}
 		}
 	}
-	return &Offers{Table: t, Warnings: warningsOf(ctx), Command: o.command("offers")}, nil
+	return &Offers{Table: t, Images: images, Warnings: warningsOf(ctx), Command: o.command("offers")}, nil
 }

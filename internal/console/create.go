@@ -3,7 +3,9 @@ package console
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"path"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -11,12 +13,13 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/units"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // formFields maps a part of an API field's path to a field of NewGuest.
 var formFields = map[string]string{
 	"metadata.name": "name", ".vmName": "name", ".bidderDids": "host", ".image": "image", ".cpu": "cpu", ".memory": "memory", ".storage": "storage",
-	".ttlSeconds": "lifetime", ".userData": "script", "spec.private": "public",
+	".ttlSeconds": "lifetime", ".userData": "script", "spec.private": "public", ".data.": "data", "spec.backups": "data", "spec.checks": "checks",
 }
 
 // form is a parsed NewGuest.
@@ -49,6 +52,20 @@ func quantity(to **resource.Quantity, parse func(string) (resource.Quantity, err
 	}
 }
 
+func (f *form) addDirectory(value string) (string, error) {
+	dir := path.Clean(value)
+	switch err := v1alpha1.CheckDataPath(dir, f.DataPaths...); {
+	case f.TTL != 0:
+		return "", errors.New("a guest with a lifetime has no backups: clear the lifetime or the directories")
+	case strings.Contains(dir, ",/"), strings.Contains(dir, " /"):
+		return "", fmt.Errorf("%q: put each directory on its own line", value)
+	case err != nil:
+		return "", fmt.Errorf("%q: %w", value, err)
+	}
+	f.DataPaths = append(f.DataPaths, dir)
+	return wordOr(dir, "DIRECTORY"), nil
+}
+
 func (s *Server) parseForm(ctx context.Context, n *NewGuest) *form {
 	f := &form{errors: map[string]string{}, format: "create %s"}
 	f.Name, f.Public = strings.TrimSpace(n.Name), n.Public
@@ -76,6 +93,16 @@ func (s *Server) parseForm(ctx context.Context, n *NewGuest) *form {
 		f.UserData = value + "\n"
 		return "FILE", nil
 	})
+	for line := range strings.Lines(n.Data) {
+		f.field("data", "data", line, f.addDirectory)
+	}
+	for line := range strings.Lines(n.Checks) {
+		f.field("checks", "check", line, func(value string) (string, error) {
+			checks, err := client.ParseChecks([]string{value})
+			f.Checks = append(f.Checks, checks...)
+			return wordOr(value, "CHECK"), err
+		})
+	}
 	if f.Public {
 		f.format += " --public"
 	}

@@ -25,8 +25,9 @@
 //	POST /api/actions/VERB              ActionRequest -> Result
 //	POST /api/guests                    NewGuest -> Result
 //	WS   /api/terminal?GUEST&cols&rows  Binary messages are input and output. Text messages are Control.
-//	WS   /api/log?GUEST                 Binary messages are printable UTF-8 text. Text messages are Control.
+//	WS   /api/log?GUEST                 Binary messages are raw output, which the page escapes. Text messages are Control.
+//	WS   /api/usage?GUEST               A stream of Usage, and a final Control
 //
-// All text is ready to display. It can come from other accounts, so the page must keep it as text.
-// Only the fields with the name URL may become links.
+// All other text is ready to display. It can come from other accounts, so the page must keep it as text.
+// Only the fields with the name URL or Page may become links.
 package console

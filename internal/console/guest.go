@@ -11,10 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -110,12 +112,28 @@ func tone(state client.GuestState) string {
 	return "bad"
 }
 
+// stateText names a guest's state. The API reports a restore as a move, because both replace the guest.
+func (h *hub) stateText(g *guest) string {
+	restoring := slices.ContainsFunc(slices.Concat(g.d.Status.Requests, g.d.Status.Replacements), func(r v1alpha1.ContractRequest) bool {
+		cc := h.contracts[r.ComputeContract]
+		return r.Contract == g.Contract && cc != nil && compute.Data(cc).PendingFrom != ""
+	})
+	switch {
+	case restoring && g.State == client.StateMoving:
+		return string(client.StateRestoring)
+	case restoring && g.State == client.StateMoveBlocked:
+		return "Restore blocked"
+	}
+	return string(g.State)
+}
+
 func (h *hub) newRow(g *guest) GuestRow {
 	stopped := slices.ContainsFunc(g.d.Status.Guests, func(s v1alpha1.ContractGuest) bool { return s.Contract == g.Contract && s.StopReason != "" })
 	row := GuestRow{
 		Key: g.key(), UID: string(g.d.Meta.UID), Revision: fmt.Sprintf("%d/%s", h.epoch, g.d.Meta.ResourceVersion),
-		Group: g.d.Name, Name: text(g.Name), State: string(g.State), Tone: tone(g.State), Message: text(g.Message), Host: text(h.account(g.Host)),
+		Group: g.d.Name, Name: text(g.Name), State: h.stateText(g), Tone: tone(g.State), Message: text(g.Message), Host: text(h.account(g.Host)),
 		Size: text(sizeText(g.Resources.CPU, g.Resources.Memory, g.Resources.Storage)), Price: text(g.Price), Power: h.power(g),
+		CreatedAt: g.CreatedAt.UTC().Format(time.RFC3339), Links: h.routeLinks(g),
 		Reachable: g.d.HasGuest(g.Contract) && !stopped && g.State != client.StateStopped && g.State != client.StateElsewhere,
 	}
 	if strings.HasPrefix(g.Name, g.d.Arg()) && g.d.Kind != client.Infras {
@@ -153,11 +171,13 @@ func (s *Server) guestDetail(r *http.Request) (*GuestDetail, error) {
 	if err != nil {
 		return nil, err
 	}
-	links, closers := s.ports.of(g)
+	ports := s.ports.of(g)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	unusual, healthy := conditionTables(g)
 	detail := &GuestDetail{
-		Progress: text(progress(g)), Tables: []Table{h.details(g), endpoints(g), h.bids(g), conditionsTable(g)}, Links: append(routeLinks(g), links...),
+		Progress: text(progress(g)), Tables: []Table{h.details(g), endpoints(g), h.bids(g), unusual, h.shareLinks(g)},
+		Healthy: healthy, Links: append(h.routeLinks(g), ports...),
 		SSHCommand: h.command("ssh %s", g.Name), LogCommand: h.command("logs -f %s", g.Name),
 	}
 	row := h.newRow(g)
@@ -170,9 +190,8 @@ func (s *Server) guestDetail(r *http.Request) (*GuestDetail, error) {
 	if row.Reachable {
 		detail.Actions = append(detail.Actions, h.action(g, "open", ""))
 	}
-	detail.Actions = append(detail.Actions, closers...)
 	if g.d.Meta.DeletionTimestamp == nil && g.d.Declared(g.Contract) != nil {
-		detail.Actions = append(detail.Actions, h.action(g, "delete", ""))
+		detail.Actions = append(detail.Actions, h.action(g, "expose", ""), h.action(g, "delete", ""))
 	}
 	return detail, nil
 }
@@ -205,16 +224,30 @@ func (h *hub) details(g *guest) Table {
 	if g.Backup != nil && g.Backup.Time != nil {
 		backup = timeText(g.Backup.Time.Time)
 	}
+	data := "None, so the guest has no backups"
+	if g.d.HasData(g.Contract) {
+		data = strings.Join(g.d.Declared(g.Contract).Data.Paths, ", ")
+	}
 	for _, row := range [][2]string{
-		{"Deployment", g.d.Kind.Name + " " + g.d.Name}, {"Host", h.account(g.Host)}, {"Image", cmp.Or(g.Image, "default")},
-		{"Size", sizeText(g.Resources.CPU, g.Resources.Memory, g.Resources.Storage)}, {"Price", g.Price}, {"Visibility", record},
-		{"Created", timeText(g.CreatedAt.Time)}, {"Deadline", ends}, {"Last backup", backup},
+		{"Deployment", g.d.Kind.Name + " " + g.d.Name}, {"Host", h.account(g.Host)}, {"Image", g.Image},
+		{"Requested size", sizeText(g.Resources.CPU, g.Resources.Memory, g.Resources.Storage)}, {"Price", g.Price}, {"Visibility", record},
+		{"Created", timeText(g.CreatedAt.Time)}, {"Deadline", ends}, {"Checks", checksText(g)}, {"Data", data}, {"Last backup", backup},
 	} {
 		if row[1] != "" {
 			t.add(row[0], nil, row[:]...)
 		}
 	}
 	return t
+}
+
+func checksText(g *guest) string {
+	switch {
+	case g.cc == nil || len(g.cc.Spec.Checks) == 0:
+		return ""
+	case meta.IsStatusConditionTrue(g.cc.Status.Conditions, v1alpha1.ConditionHealthy):
+		return fmt.Sprintf("%d passing", len(g.cc.Spec.Checks))
+	}
+	return "Not passing"
 }
 
 func endpoints(g *guest) Table {
@@ -239,31 +272,29 @@ func (h *hub) bids(g *guest) Table {
 	return t
 }
 
-func conditionsTable(g *guest) Table {
-	t := Table{Title: "Conditions", Columns: []string{"Object", "Type", "Status", "Reason", "Message"}, Empty: "No controller has reported a condition."}
+// normallyFalse lists the conditions that are False for a healthy guest.
+var normallyFalse = []string{
+	v1alpha1.ConditionSyncConflict, v1alpha1.ConditionStatusContested, v1alpha1.ConditionExpiredAtFirstSight, v1alpha1.ConditionEnding,
+	v1alpha1.ConditionMoving, v1alpha1.ConditionGuestStopped, v1alpha1.ConditionRecordEnded, v1alpha1.ConditionOnHold, v1alpha1.ConditionDiverged,
+}
+
+func conditionTables(g *guest) (unusual, healthy Table) {
+	columns := []string{"Object", "Type", "Status", "Reason", "Message"}
+	unusual, healthy = Table{Title: "Conditions", Columns: columns}, Table{Title: "Healthy conditions", Columns: columns}
 	add := func(object string, conditions []metav1.Condition) {
 		for _, c := range conditions {
+			t, normal := &unusual, metav1.ConditionTrue
+			if slices.Contains(normallyFalse, c.Type) {
+				normal = metav1.ConditionFalse
+			}
+			if c.Status == normal {
+				t = &healthy
+			}
 			t.add(object+"/"+c.Type, nil, object, c.Type, string(c.Status), c.Reason, c.Message)
 		}
 	}
 	if add("Deployment", g.d.Status.Conditions); g.cc != nil {
 		add("Guest", g.cc.Status.Conditions)
 	}
-	return t
-}
-
-// routeLinks lists a guest's routes. Routes are never published, so only this workspace has chosen their hosts.
-func routeLinks(g *guest) (links []Link) {
-	for _, r := range g.d.Spec.Routes {
-		if r.Contract != g.Contract {
-			continue
-		}
-		route := new(client.RouteTable).Describe(g.d, r)
-		link := Link{Text: text(fmt.Sprintf("%s (port %d, %s)", r.Host, r.Port, strings.ToLower(string(r.Access))))}
-		if len(validation.IsDNS1123Subdomain(r.Host)) == 0 && g.d.CheckGateway() == nil {
-			link.URL = route.URL
-		}
-		links = append(links, link)
-	}
-	return links
+	return unusual, healthy
 }

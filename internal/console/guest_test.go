@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
@@ -50,7 +51,10 @@ func TestRouteLinks(t *testing.T) {
 		_, p, row := startWeb(t, oldHost, gateway)
 		var detail GuestDetail
 		p.must("/api/guest"+query(row), nil, &detail)
-		require.Equal(t, []Link{{Text: "web.localhost (port 80, public)", URL: want}}, detail.Links)
+		require.Len(t, detail.Links, 1)
+		require.Equal(t, detail.Links, row.Links)
+		link := detail.Links[0]
+		require.Equal(t, Link{Text: "web.localhost", Note: "Port 80, public", URL: want, Actions: link.Actions}, link)
 	}
 }
 
@@ -103,4 +107,27 @@ func TestChecksInTheConsole(t *testing.T) {
 	row := p.rows["inf/web/guest"]
 	require.Equal(t, []any{"Unhealthy", "bad", true}, []any{row.State, row.Tone, row.Reachable})
 	require.Equal(t, "kubectl infra ssh web", p.status.Problems[0].Command)
+	require.Equal(t, "#/guests/inf/web/guest/terminal", p.status.Problems[0].Page)
+}
+
+// A problem gets a button only if that button does exactly what the problem's command does.
+func TestRemedyButtons(t *testing.T) {
+	t.Parallel()
+	_, p, _ := startWeb(t, oldHost, "")
+	p.hub.mu.Lock()
+	defer p.hub.mu.Unlock()
+	subject := problem.Subject{Object: "web/guest", Kind: "Infra", Name: "web", Contract: "guest"}
+	for command, want := range map[string][]string{
+		"restart web/guest": {"restart"}, "move web/guest --to HOST": {"move"}, "move web/guest --abort": {"abort"},
+		"undelete web/guest --award a": {"undelete"}, "undelete web-guest-old --award a": nil, "stage web/guest": nil,
+	} {
+		var entry Problem
+		p.hub.addRemedy(&entry, &problem.Problem{Subject: subject, Command: strings.Fields(command), LostAward: "a"})
+		var verbs []string
+		for _, a := range entry.Actions {
+			require.Equal(t, "inf/web/guest", a.Key)
+			verbs = append(verbs, a.Verb)
+		}
+		require.Equal(t, want, verbs, command)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -30,7 +31,7 @@ func TestGuests(t *testing.T) {
 		testLifecycle(t, p)
 		testBackups(t, p)
 	}
-	for name, run := range map[string]func(*testing.T, *page){"form": testForm, "terminal": testTerminal, "lifecycle and backups": keepDisks} {
+	for name, run := range map[string]func(*testing.T, *page){"form": testForm, "routes": testRoutes, "terminal": testTerminal, "lifecycle and backups": keepDisks} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			run(t, start(t, dev.Config))
@@ -51,6 +52,11 @@ func testForm(t *testing.T, p *page) {
 	require.Contains(t, f.Fields, "image")
 	f = p.fails(422, "nothing was created", "/api/guests", NewGuest{Name: "form", Script: "echo hello"})
 	require.Contains(t, f.Fields["script"], "neither #! nor #cloud-config")
+	for _, n := range []NewGuest{{Data: "srv"}, {Data: "/a, /b"}, {Data: "/srv\n/srv/db"}, {Data: "/srv", Lifetime: "8h"}} {
+		n.Name, n.Checks = "form", "70000\n80"
+		f = p.fails(422, "nothing was created", "/api/guests", n)
+		require.ElementsMatch(t, []string{"data", "checks"}, slices.Collect(maps.Keys(f.Fields)))
+	}
 
 	p.await("the default account to come first", func() bool { return p.status.Account == "alice.test, bidder.test" })
 	var offers Offers
@@ -69,7 +75,7 @@ func testLifecycle(t *testing.T, p *page) {
 	require.Contains(t, p.fails(422, "", "/api/guests", NewGuest{Name: "web"}).Fields["name"], "already exists")
 	p.await("the host's handle", func() bool { return strings.HasSuffix(p.rows[row.Key].Host, ".test") })
 	output, end := read(t, p.dial("/api/log"+query(row)), "")
-	require.Contains(t, output, `hello\u001b[2J`, end)
+	require.Contains(t, output, "hello\x1b[2J", end)
 
 	// A local guest shares the loopback interface, so it reaches this server.
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "served") }))
@@ -143,9 +149,9 @@ func fetch(t *testing.T, address string) string {
 
 func testTerminal(t *testing.T, p *page) {
 	row := p.createRunning(NewGuest{Name: "shell", Memory: "768Mi", Script: "#!/bin/sh\nhead -c 300000 /dev/zero"})
-	log, end := read(t, p.dial("/api/log"+query(row)), "") // Escaping makes the log exceed the limit.
-	require.Len(t, log, maxLog)
-	require.Contains(t, end, "only the first 1 MiB")
+	log, end := read(t, p.dial("/api/log"+query(row)), "") // A control character counts as one byte.
+	require.Equal(t, 300000, strings.Count(log, "\x00"))
+	require.Contains(t, end, "complete")
 
 	conn := p.dial("/api/terminal" + query(row) + "&cols=100&rows=30")
 	typeIn := func(keys string) { require.NoError(t, conn.WriteMessage(websocket.BinaryMessage, []byte(keys))) }
@@ -188,12 +194,13 @@ func testTerminal(t *testing.T, p *page) {
 			return p.hosting.Shown && slices.ContainsFunc(p.hosting.Tables[2].Rows, func(r Row) bool {
 				if strings.Contains(r.Cells[3], "768Mi") {
 					action = r.Actions[0]
+					require.Regexp(t, `^\w{8} \d+[sm]$`, r.Cells[1]+" "+r.Cells[4])
 				}
 				return action.Label == label
 			})
 		})
 		if label == "Suspend" {
-			require.Contains(t, action.Title, "Suspend "+action.Key+" of ")
+			require.Contains(t, action.Title, "Suspend "+action.Key[:8]+" of ")
 		}
 		return GuestRow{Key: action.Key, UID: action.UID}
 	}
@@ -228,4 +235,9 @@ func testBackups(t *testing.T, p *page) {
 	d, err = p.opts.Client.Deployment(t.Context(), d.Target)
 	require.NoError(t, err)
 	require.Equal(t, restore.Value, d.Spec.Contracts[0].Data.From)
+	p.awaitState(row.Key, "Restoring")
+	p.await("the end of the restore", func() bool {
+		require.NotEqual(t, "Moving", p.rows[row.Key].State, p.rows[row.Key].Message)
+		return p.rows[row.Key].State == "Running"
+	})
 }

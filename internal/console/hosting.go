@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/duration"
+
 	"socialweb.computer/infra-apiserver/internal/client"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -29,7 +31,7 @@ func (h *hub) newHosting() *Hosting {
 	host := client.SummarizeHost(offers, values(h.hosted))
 	capacity := Table{Title: "Capacity", Columns: []string{"Offer", "State", "Guests", "CPU", "Memory", "Storage"}}
 	conditions := Table{Title: "Conditions", Columns: []string{"Offer", "Type", "Status", "Reason", "Message"}, Empty: "No offer is published yet. Check that the bidder is running."}
-	guests := Table{Title: "Guests by tenant", Columns: []string{"Tenant", "Name", "State", "Size", "Ends", "Note"}, Empty: "You host no guests."}
+	guests := Table{Title: "Guests by tenant", Columns: []string{"Tenant", "Name", "State", "Size", "Age", "Ends", "Note"}, Empty: "You host no guests."}
 	source := h.sources[client.ManagedDeployments]
 	if err := cmp.Or(source.err, h.sources[client.ComputeOffers].err); err != nil {
 		screen.Message = explain(err).Message
@@ -55,10 +57,14 @@ func (h *hub) newHosting() *Hosting {
 		if g.EndsAt != nil {
 			ends = timeText(g.EndsAt.Time)
 		}
+		name, age := g.Name, duration.ShortHumanDuration(max(h.Clock.Since(g.CreatedAt.Time), 0))
+		if g.Offer != "" { // A rented guest has a generated name, and the commands accept a prefix of it.
+			name = name[:min(len(name), 8)]
+		}
 		note := cmp.Or(g.Remedy, g.Problem)
 		actions := []Action{{
 			Verb: "suspend", Label: "Suspend", Key: g.Name, UID: g.UID(), Command: h.command("host suspend %s --reason TEXT", g.Name), Input: "Reason",
-			Title:   text("Suspend " + g.Name + " of " + h.account(g.Tenant)),
+			Title:   text("Suspend " + name + " of " + h.account(g.Tenant)),
 			Warning: "This stops the guest and keeps its disk. The tenant cannot start it until you resume it. The reason is public.",
 		}}
 		switch {
@@ -68,7 +74,7 @@ func (h *hub) newHosting() *Hosting {
 			note = "Suspended: " + g.Suspension.Reason
 			actions = []Action{{Verb: "resume", Label: "Resume", Key: g.Name, UID: g.UID(), Command: h.command("host resume %s", g.Name)}}
 		}
-		guests.add(g.Name, actions, h.account(g.Tenant), g.Name, g.State, sizeText(g.Size.CPU, g.Size.Memory, g.Size.Storage), ends, note)
+		guests.add(g.Name, actions, h.account(g.Tenant), name, g.State, sizeText(g.Size.CPU, g.Size.Memory, g.Size.Storage), age, ends, note)
 	}
 	screen.Tables = []Table{capacity, conditions, guests}
 	return screen

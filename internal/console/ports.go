@@ -150,17 +150,25 @@ func (o *openPort) disconnect() {
 	o.proxy.Close()
 }
 
-// open logs in to a guest, and returns the URL of its port. A port keeps its URL while it is open.
-func (p *ports) open(ctx context.Context, g *guest, value string) (string, error) {
+func parsePort(value string) (int, error) {
 	number, err := strconv.ParseUint(value, 10, 16)
 	if err != nil || number == 0 {
-		return "", failf(http.StatusUnprocessableEntity, "invalid port %.40q: use a number from 1 to 65535", value)
+		return 0, failf(http.StatusUnprocessableEntity, "invalid port %.40q: use a number from 1 to 65535", value)
+	}
+	return int(number), nil
+}
+
+// open logs in to a guest, and returns the URL of its port. A port keeps its URL while it is open.
+func (p *ports) open(ctx context.Context, g *guest, value string) (string, error) {
+	number, err := parsePort(value)
+	if err != nil {
+		return "", err
 	}
 	p.remove(func(o *openPort) bool {
 		_, err := p.server.hub.find(nil, o.key, o.uid)
 		return err != nil
 	})
-	o := &openPort{key: g.key(), uid: string(g.d.Meta.UID), port: int(number), turn: make(chan struct{}, 1)}
+	o := &openPort{key: g.key(), uid: string(g.d.Meta.UID), port: number, turn: make(chan struct{}, 1)}
 	o.proxy = proxy.New(func(ctx context.Context, port int) (net.Conn, error) {
 		conn, err := p.connect(ctx, o)
 		if err != nil {
@@ -216,14 +224,16 @@ func (p *ports) remove(matches func(*openPort) bool) {
 }
 
 // of returns the links to a guest's opened ports, and the actions that close them.
-func (p *ports) of(g *guest) (links []Link, closers []Action) {
+func (p *ports) of(g *guest) (links []Link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, host := range slices.SortedFunc(maps.Keys(p.byHost), func(a, b string) int { return p.byHost[a].port - p.byHost[b].port }) {
 		if o := p.byHost[host]; o.belongsTo(g) {
-			links = append(links, Link{Text: fmt.Sprintf("Port %d", o.port), URL: "http://" + host + "/"})
-			closers = append(closers, p.server.opts.action(g, "close", strconv.Itoa(o.port)))
+			links = append(links, Link{
+				Text: fmt.Sprintf("Port %d", o.port), URL: "http://" + host + "/", Note: "Only on this machine",
+				Actions: []Action{p.server.opts.action(g, "close", strconv.Itoa(o.port))},
+			})
 		}
 	}
-	return links, closers
+	return links
 }

@@ -3,8 +3,10 @@ package console
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 )
@@ -25,6 +27,7 @@ func (h *hub) updateProblems(tick bool) {
 	now := h.Clock.Now()
 	if tick && h.problemsDirty || awake.Elapsed(h.problemsAt, now) >= problemInterval {
 		h.problems, h.problemsAt, h.problemsDirty = h.newProblems(now), now, false
+		h.hostingDirty = true // The ages of hosted guests also change with time alone.
 	}
 }
 
@@ -44,7 +47,55 @@ func (h *hub) newProblems(now time.Time) (shown []Problem) {
 		if !p.Deadline.IsZero() {
 			entry.Remedy = "The deadline is " + timeText(p.Deadline) + ". " + entry.Remedy
 		}
+		h.addRemedy(&entry, &p)
 		shown = append(shown, entry)
 	}
 	return shown
+}
+
+// addRemedy names a problem's guest, and adds the page or the button that does what the problem's command does.
+func (h *hub) addRemedy(entry *Problem, p *problem.Problem) {
+	command := strings.Join(p.Command, " ")
+	switch command {
+	case "offers":
+		entry.Page, entry.PageLabel = "#/offers", "See the offers"
+	case "host":
+		entry.Page, entry.PageLabel = "#/hosting", "See the hosted guests"
+	}
+	g := h.guestOf(p.Subject)
+	if g == nil {
+		return
+	}
+	entry.Guest = g.key()
+	switch page, name := "#/guests/"+g.key(), p.Object; command {
+	case "ssh " + name:
+		entry.Page, entry.PageLabel = page+"/terminal", "Go to the terminal"
+	case "logs " + name:
+		entry.Page, entry.PageLabel = page+"/log", "Read the log"
+	case "backups " + name:
+		entry.Page, entry.PageLabel = page+"/backups", "See the backups"
+	case "list " + name:
+		entry.Page, entry.PageLabel = page+"/overview", "See the guest"
+	case "start " + name, "restart " + name, "backup " + name, "delete " + name, "move " + name + " --to HOST":
+		entry.Actions = []Action{h.action(g, p.Command[0], "")}
+	case "move " + name + " --abort":
+		entry.Actions = []Action{h.action(g, "abort", "")}
+	case "undelete " + name + " --award " + p.LostAward:
+		if g.d.Kind == client.Infras {
+			entry.Actions = []Action{h.undeleteAction(p.Name, p.Contract, p.LostAward)}
+		}
+	}
+}
+
+// guestOf returns nil unless the subject is a guest.
+func (h *hub) guestOf(s problem.Subject) *guest {
+	kind := map[string]*client.Kind{client.Infras.Name: client.Infras, client.EphemeralInfras.Name: client.EphemeralInfras}[s.Kind]
+	if d := h.deployments[client.Target{Kind: kind, Name: s.Name}]; d != nil {
+		for _, g := range h.guestsOf(d) {
+			if g.Contract == s.Contract {
+				return g
+			}
+		}
+	}
+	return nil
 }

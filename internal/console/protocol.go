@@ -59,12 +59,17 @@ type Problem struct {
 	Critical bool   `json:"critical,omitempty"`
 	// Remedy states the deadline, and what to do.
 	Remedy string `json:"remedy,omitempty"`
+	// Guest is the key of the affected guest, if there is one.
+	Guest string `json:"guest,omitempty"`
+	// Page is the URL fragment of the screen that has the remedy. PageLabel is the text of the link to it.
+	Page      string `json:"page,omitempty"`
+	PageLabel string `json:"pageLabel,omitempty"`
 	// Command is a command to copy. It never contains text from the message.
 	Command string   `json:"command,omitempty"`
 	Actions []Action `json:"actions,omitempty"`
 }
 
-// GuestRow is a row of the table of guests. The page sorts the rows by Group, and then by Key.
+// GuestRow is a row of the table of guests. By default, the page sorts the rows by Group, and then by Key.
 type GuestRow struct {
 	// Key is KIND/DEPLOYMENT/CONTRACT, where KIND is inf or einf. UID is the deployment's.
 	Key string `json:"key"`
@@ -76,12 +81,15 @@ type GuestRow struct {
 	Name  string `json:"name"`
 	State string `json:"state"`
 	// Tone is "good", "busy", "idle" or "bad".
-	Tone    string `json:"tone"`
-	Message string `json:"message,omitempty"`
-	Host    string `json:"host,omitempty"`
-	Size    string `json:"size,omitempty"`
-	Price   string `json:"price,omitempty"`
-	EndsAt  string `json:"endsAt,omitempty"`
+	Tone      string `json:"tone"`
+	Message   string `json:"message,omitempty"`
+	Host      string `json:"host,omitempty"`
+	Size      string `json:"size,omitempty"`
+	Price     string `json:"price,omitempty"`
+	EndsAt    string `json:"endsAt,omitempty"`
+	CreatedAt string `json:"createdAt"`
+	// Links lists the routes.
+	Links []Link `json:"links,omitempty"`
 	// Reachable is true if the terminal, the log and Open port can work.
 	Reachable bool `json:"reachable"`
 	// Power is Start or Stop, if either applies.
@@ -91,7 +99,8 @@ type GuestRow struct {
 // Action is a button. If the action has a Warning, an Input or a Confirm, the page opens a dialog
 // first. The page then posts an ActionRequest to /api/actions/VERB.
 type Action struct {
-	// Verb is start, stop, restart, delete, undelete, open, close, backup, restore, move, abort, suspend or resume.
+	// Verb is start, stop, restart, delete, undelete, open, close, backup, restore, move, abort, suspend, resume,
+	// expose, unexpose, visit, share or revoke.
 	Verb  string `json:"verb"`
 	Label string `json:"label"`
 	// Title is the dialog's title, which names the guest.
@@ -108,6 +117,16 @@ type Action struct {
 	Input string `json:"input,omitempty"`
 	// Confirm is the name that the user must type, because the action deletes a disk.
 	Confirm string `json:"confirm,omitempty"`
+	// Fields lists the dialog's other fields.
+	Fields []Field `json:"fields,omitempty"`
+}
+
+// Field is a text field with its initial value, or a checkbox.
+type Field struct {
+	Name     string `json:"name"`
+	Label    string `json:"label"`
+	Value    string `json:"value,omitempty"`
+	Checkbox bool   `json:"checkbox,omitempty"`
 }
 
 // ActionRequest performs an Action. The status is 409 if the object no longer has the UID.
@@ -117,6 +136,8 @@ type ActionRequest struct {
 	Value string `json:"value,omitempty"`
 	// Confirm is the text that the user has typed.
 	Confirm string `json:"confirm,omitempty"`
+	// Fields contains the values of Action.Fields by name. A checkbox is "true" or "false".
+	Fields map[string]string `json:"fields,omitempty"`
 }
 
 // Result describes an accepted request. An action does not wait for its effect, which the rows show.
@@ -124,7 +145,7 @@ type Result struct {
 	Message  string   `json:"message"`
 	Command  string   `json:"command,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	// URL is the address of an opened port.
+	// URL is the address of an opened port, or a link to a private route. Both are secrets.
 	URL string `json:"url,omitempty"`
 	// Key and YAML describe a new guest.
 	Key  string `json:"key,omitempty"`
@@ -135,11 +156,13 @@ type Result struct {
 type GuestDetail struct {
 	// Progress is the current step of the request. It is empty once the guest is deployed.
 	Progress string `json:"progress,omitempty"`
-	// Tables contains the details, bids, endpoints and conditions.
+	// Tables contains the details, endpoints, bids, unusual conditions and share links.
 	Tables []Table `json:"tables"`
+	// Healthy contains the remaining conditions, which the page folds.
+	Healthy Table `json:"healthy"`
 	// Links lists the guest's routes and opened ports.
 	Links []Link `json:"links,omitempty"`
-	// Actions contains the power buttons, Open port and Delete.
+	// Actions contains the power buttons, Open port, Expose and Delete.
 	Actions []Action `json:"actions,omitempty"`
 	// SSHCommand and LogCommand are the equivalents of the Terminal and Log tabs.
 	SSHCommand string `json:"sshCommand"`
@@ -150,6 +173,23 @@ type GuestDetail struct {
 type Link struct {
 	Text string `json:"text"`
 	URL  string `json:"url,omitempty"`
+	Note string `json:"note,omitempty"`
+	// Visit is set for a private route. A click posts it, and opens the URL of the result.
+	Visit   *Action  `json:"visit,omitempty"`
+	Actions []Action `json:"actions,omitempty"`
+}
+
+// Usage is what a guest reports about its operating system and its resources.
+type Usage struct {
+	System string  `json:"system"`
+	Meters []Meter `json:"meters"`
+}
+
+// Meter is the use of one resource. Percent is from 0 to 100.
+type Meter struct {
+	Label   string `json:"label"`
+	Text    string `json:"text"`
+	Percent int    `json:"percent"`
 }
 
 // Table is a finished table. If it has no rows, the page shows the text in Empty instead.
@@ -180,6 +220,14 @@ type Offers struct {
 	Table    Table    `json:"table"`
 	Warnings []string `json:"warnings,omitempty"`
 	Command  string   `json:"command"`
+	Images   []Image  `json:"images,omitempty"`
+}
+
+// Image is an image that a host offers. Host is the host's handle if that is known.
+type Image struct {
+	Name string `json:"name"`
+	Host string `json:"host"`
+	DID  string `json:"did"`
 }
 
 // Hosting is the Hosting screen.
@@ -207,6 +255,9 @@ type NewGuest struct {
 	Lifetime string `json:"lifetime,omitempty"`
 	// Script is a shell script or a cloud-config.
 	Script string `json:"script,omitempty"`
+	// Data has one directory on each line. Checks has one value of `create --check` on each line.
+	Data   string `json:"data,omitempty"`
+	Checks string `json:"checks,omitempty"`
 	// Public publishes the deployment, including the script. The host, size and addresses are always public.
 	Public bool `json:"public,omitempty"`
 	// DryRun validates the form at the API server, and creates nothing.

@@ -46,8 +46,10 @@ type Server struct {
 	auth  *auth
 	hub   *hub
 	ports *ports
-	// terminals and logs have one element for each open stream.
-	terminals, logs chan struct{}
+	// terminals, logs and overviews have one element for each open stream.
+	terminals, logs, overviews chan struct{}
+	// visits maps HOST/HASH to the secret URL of a link that the console has added for itself.
+	visits sync.Map
 	// Each running handler holds a read lock on "handlers", so that Serve can wait for them.
 	handlers sync.RWMutex
 }
@@ -61,6 +63,7 @@ func Listen(ctx context.Context, o Options) (*Server, error) {
 	s := &Server{
 		opts: o, listener: listener, host: strings.TrimSuffix(listener.Addr().String(), ":80"), // A browser omits the default port.
 		auth: newAuth(o.Clock), terminals: make(chan struct{}, maxStreams), logs: make(chan struct{}, maxStreams),
+		overviews: make(chan struct{}, maxStreams),
 	}
 	s.hub = newHub(&s.opts)
 	if s.ports, err = listenForPorts(ctx, s); err != nil {
@@ -112,6 +115,7 @@ func (s *Server) routes() http.Handler {
 	mux.Handle("GET /api/live", stream(s.live))
 	mux.Handle("GET /api/terminal", stream(s.terminal))
 	mux.Handle("GET /api/log", stream(s.log))
+	mux.Handle("GET /api/usage", stream(s.usage))
 	return mux
 }
 

@@ -98,7 +98,7 @@ func TestGuards(t *testing.T) {
 	t.Parallel()
 	p := newMockAPI(t).start(t)
 	require.Len(t, p.token, 64)
-	for _, path := range []string{"/api/session", "/api/live", "/api/guest", "/api/backups", "/api/offers", "/api/terminal", "/api/log", "/%61pi/offers"} {
+	for _, path := range []string{"/api/session", "/api/live", "/api/guest", "/api/backups", "/api/offers", "/api/terminal", "/api/log", "/api/usage", "/%61pi/offers"} {
 		p.fails(401, "not logged in", path, nil, "Authorization", "Bearer ", "Cookie", "token="+p.token)
 		p.fails(401, "not logged in", path, nil, "Authorization", "", "Sec-WebSocket-Protocol", "infra-console, token."+p.token[1:])
 		p.fails(421, "answers only", path, nil, "Host", "rebound.test")

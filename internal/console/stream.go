@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -14,12 +13,11 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 const (
-	// maxStreams limits the open terminals, and also the open logs.
+	// maxStreams limits the open terminals, logs and overviews, each separately.
 	maxStreams = 16
 	// maxLog limits the log that a page receives, in bytes.
 	maxLog = 1 << 20
@@ -164,7 +162,7 @@ type logWriter struct {
 
 func (w *logWriter) Write(p []byte) (int, error) {
 	if room := maxLog - w.sent; len(p) > room {
-		full := ended("The console shows only the first 1 MiB. To read the whole log, run the command.")
+		full := ended("The console shows only the first 1 MiB. To read further, run the command.")
 		_, err := w.Write([]byte(strings.ToValidUTF8(string(p[:room]), "")))
 		w.page.cancel(full)
 		return 0, errors.Join(full, err)
@@ -199,8 +197,7 @@ func (s *Server) log(ctx context.Context, r *http.Request, page *socket) error {
 		return err
 	}
 	limited := &logWriter{page: page}
-	out := &printable.Writer{To: limited}
-	switch err := cmp.Or(s.copyLog(ctx, g, cc, out), out.Flush()); {
+	switch err := s.copyLog(ctx, g, cc, limited); {
 	case err != nil:
 		return err
 	case limited.sent == 0:

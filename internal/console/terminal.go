@@ -140,6 +140,7 @@ func (s *Server) terminal(ctx context.Context, r *http.Request, page *socket) er
 		return err
 	}
 	session.Stdout, session.Stderr = t, t
+	_ = session.Setenv("LANG", "C.UTF-8") // If the guest refuses the variable, its own locale applies.
 	if err := session.RequestPty("xterm-256color", dimension(r, "rows", 24), dimension(r, "cols", 80), ssh.TerminalModes{ssh.IUTF8: 1}); err != nil {
 		return fmt.Errorf("the guest has refused a terminal: %w", err)
 	}

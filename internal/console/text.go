@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -30,7 +29,15 @@ func (t *Table) add(key string, actions []Action, cells ...string) {
 }
 
 // safeWord matches an argument that has no special meaning for a shell, and that is not a flag.
-var safeWord = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:/-]{0,511}$`)
+var safeWord = regexp.MustCompile(`^[A-Za-z0-9/][A-Za-z0-9._:/-]{0,511}$`)
+
+// wordOr returns a value if it is a safe word, and a placeholder otherwise.
+func wordOr(value, placeholder string) string {
+	if safeWord.MatchString(value) {
+		return value
+	}
+	return placeholder
+}
 
 // command returns a command of the plugin for the user to copy. The format must be a constant. If
 // one of the names is not a safe word, the result is empty.
@@ -52,7 +59,7 @@ func sizeText(cpu, memory, storage *resource.Quantity) string {
 			parts = append(parts, q.String()+[]string{" CPU", " memory", " disk"}[i])
 		}
 	}
-	return cmp.Or(strings.Join(parts, ", "), "default")
+	return strings.Join(parts, ", ")
 }
 
 // timeText formats a time in the local zone. Unlike an age, the text does not become outdated.

@@ -19,14 +19,18 @@ func (h *hub) undeleteActions() (actions []Action) {
 		key := client.Infras.Short + "/" + t.Name + "/" + t.Contract
 		usable := t.Name != "" && disk.KeptUntil.After(h.Clock.Now()) && safeWord.MatchString(disk.Key)
 		if usable && len(actions) < maxUndeleteActions && !slices.ContainsFunc(actions, func(a Action) bool { return a.Key == key }) {
-			actions = append(actions, Action{
-				Verb: "undelete", Label: "Undelete " + strings.TrimSuffix(t.Name+"/"+t.Contract, "/"+client.GuestContract), Key: key, Value: disk.Key,
-				Command: h.command("undelete %s %s --award %s", t.Name, t.Contract, disk.Key),
-				Warning: "This starts the guest from its kept disk, at the host's current price. Deleted share links do not return.",
-			})
+			actions = append(actions, h.undeleteAction(t.Name, t.Contract, disk.Key))
 		}
 	}
 	return actions
+}
+
+func (o *Options) undeleteAction(name, contract, award string) Action {
+	return Action{
+		Verb: "undelete", Label: "Undelete " + strings.TrimSuffix(name+"/"+contract, "/"+client.GuestContract),
+		Key: client.Infras.Short + "/" + name + "/" + contract, Value: award, Command: o.command("undelete %s %s --award %s", name, contract, award),
+		Warning: "This starts the guest from its kept disk, at the host's current price. Deleted share links do not return.",
+	}
 }
 
 func (s *Server) undelete(ctx context.Context, r *ActionRequest) (*Result, error) {

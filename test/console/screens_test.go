@@ -34,6 +34,8 @@ func TestOverview(t *testing.T) {
 	e.infra("create", "blog", "--cpu", "1", "--memory", "1Gi")
 	e.infra("create", "dev", "--cpu", "4", "--memory", "8Gi")
 	e.infra("create", "postgres", "--cpu", "2", "--memory", "4Gi")
+	e.infra("expose", "blog", "8080", "--host", "blog.example.net", "--public")
+	e.infra("expose", "dev", "8080", "--host", "code.example.net")
 	e.open(e.startFront(nil).kubeconfig)
 	e.TabTo("Stop dev")
 	e.infra("create", "build", "--cpu", "8", "--memory", "16Gi", "--ttl", "8h")
@@ -63,6 +65,7 @@ func TestNewGuest(t *testing.T) {
 	e.AuditLayouts("offers")
 	e.Click("Use this host")
 	e.Wait(testbrowser.Control("Host") + `?.value?.startsWith('did:')`)
+	e.Wait(testbrowser.Control("Image") + `.list.options[0]?.value === 'this-machine'`)
 
 	invalid := func(field, text string) {
 		t.Helper()
@@ -104,7 +107,9 @@ func TestNewGuest(t *testing.T) {
 
 	e.Click("Create guest")
 	e.seeIn("#guest-state", "Running")
-	e.See("Accepted", "2Gi")
+	e.See("Accepted", "2Gi", "% of", "The guest runs")
+	require.NotContains(t, e.Text(), "unknown")
+	require.NotContains(t, e.Text(), "Conditions", "a healthy guest has only folded conditions")
 	e.AuditLayouts("overview")
 	e.Click("Log")
 	e.seeIn("#log", "installed 42")
@@ -157,6 +162,7 @@ func TestHostingAndProblems(t *testing.T) {
 	e.AuditLayouts("hosting")
 	e.Click("Guests")
 	e.seeIn(state("web"), "Suspended")
+	e.Click("1 problem")
 	e.See("web: Suspended", "Ask the host to resume the guest")
 	e.Click("Hosting")
 	e.Click("Resume")

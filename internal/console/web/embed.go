@@ -25,6 +25,6 @@ func Files() fs.FS {
 
 // HasTerminal reports whether this build contains xterm.js.
 func HasTerminal() bool {
-	_, err := fs.Stat(Files(), "terminal/xterm/xterm.js")
+	_, err := fs.Stat(Files(), "terminal/xterm/addon-unicode11.js") // An outdated copy of xterm.js lacks this file.
 	return err == nil
 }

@@ -34,14 +34,14 @@ func (p *Page) Audit(name string) {
 	}
 }
 
-// AuditLayouts audits a tab in a narrow window, in dark mode and in light mode. The page must never
-// scroll sideways. If TEST_SCREENSHOTS names a directory, AuditLayouts saves three screenshots there.
+// AuditLayouts audits a tab in a narrow and a wide window, each in both themes. The page must never
+// scroll sideways. If TEST_SCREENSHOTS names a directory, AuditLayouts saves four screenshots there.
 func (p *Page) AuditLayouts(name string) {
 	p.t.Helper()
 	for _, layout := range []struct {
 		name, scheme string
 		width        int64
-	}{{"narrow", "light", narrow}, {"dark", "dark", wide}, {"light", "light", wide}} {
+	}{{"narrow-dark", "dark", narrow}, {"narrow", "light", narrow}, {"dark", "dark", wide}, {"light", "light", wide}} {
 		screen := name + "-" + layout.name
 		_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: layout.scheme}},

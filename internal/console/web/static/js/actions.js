@@ -45,6 +45,11 @@ function openDialog(action, subject) {
   const typedName = element('input', { required: '' });
   const fields = [];
   if (action.input) fields.push(element('label', { class: 'field' }, action.input, value));
+  const inputs = (action.fields ?? []).map(({ name, label, value: initial = '', checkbox }) => {
+    const input = element('input', { name, value: initial, type: checkbox ? 'checkbox' : 'text' });
+    fields.push(checkbox ? element('label', { class: 'check' }, input, label) : element('label', { class: 'field' }, label, input));
+    return input;
+  });
   if (action.confirm) fields.push(element('label', { class: 'field' }, `Type ${action.confirm} to confirm`, typedName));
   byId('dialog-fields').replaceChildren(...fields);
   setText(byId('dialog-title'), action.title ?? action.label);
@@ -58,7 +63,10 @@ function openDialog(action, subject) {
     const mistake = (action.input && !value.value.trim() && `Fill in the field "${action.input}".`) ||
       (action.confirm && typedName.value !== action.confirm && `The name does not match. Type ${action.confirm}, or cancel.`) || '';
     setText(byId('dialog-error'), mistake);
-    if (!mistake) post(action, { value: action.input ? value.value.trim() : action.value, confirm: typedName.value });
+    if (mistake) return;
+    const entries = inputs.map((input) => [input.name, input.type === 'checkbox' ? String(input.checked) : input.value.trim()]);
+    const typed = { confirm: typedName.value, fields: Object.fromEntries(entries) };
+    post(action, { value: action.input ? value.value.trim() : action.value, ...typed });
   };
   dialog.dataset.action = identity(action);
   dialog.showModal();

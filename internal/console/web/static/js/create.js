@@ -3,6 +3,7 @@
 import { asRequestError, request } from './api.js';
 import { byId, element, find, inputById, setEnabled, setText } from './dom.js';
 import { isLive } from './live.js';
+import { renderSuggestions } from './offers.js';
 import { currentRoute, navigate } from './router.js';
 import { guestPath, renderCommand, renderWarnings, showNotice } from './widgets.js';
 
@@ -10,7 +11,9 @@ import { guestPath, renderCommand, renderWarnings, showNotice } from './widgets.
 
 const form = /** @type {HTMLFormElement} */ (byId('new-guest'));
 /** Each field's ID is its name in NewGuest. */
-const fields = /** @type {const} */ (['name', 'host', 'image', 'cpu', 'memory', 'storage', 'lifetime', 'script', 'public']);
+const fields = /** @type {const} */ ([
+  'name', 'host', 'image', 'cpu', 'memory', 'storage', 'lifetime', 'script', 'data', 'checks', 'public',
+]);
 let submitting = false;
 
 for (const name of fields) {
@@ -69,6 +72,7 @@ form.oninput = () => {
 };
 
 export function renderCreate() {
+  renderSuggestions();
   setEnabled(byId('create'), isLive() && !submitting);
   setEnabled(byId('preview'), isLive() && !submitting);
   setText(byId('privacy'), inputById('public').checked ?

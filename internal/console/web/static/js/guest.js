@@ -2,16 +2,19 @@
 
 import { renderActions } from './actions.js';
 import { guestQuery } from './api.js';
-import { byId, element, setEnabled, setText, syncChildren } from './dom.js';
+import { byId, setEnabled, setText } from './dom.js';
+import { renderLinks } from './links.js';
 import { isLive, live } from './live.js';
 import { followLog } from './log.js';
+import { renderProblemList } from './problems.js';
 import { Resource } from './resource.js';
 import { currentRoute, navigate } from './router.js';
 import { renderTables } from './tables.js';
-import { focusTerminal, renderTerminal } from './terminal.js';
-import { externalLink, guestPath, renderCommand, renderState, renderWarnings } from './widgets.js';
+import { focusTerminal, openTerminal, renderTerminal } from './terminal.js';
+import { followUsage } from './usage.js';
+import { guestPath, renderCommand, renderState, renderWarnings } from './widgets.js';
 
-/** @import { Action, Backups, GuestDetail } from './protocol.js' */
+/** @import { Action, Backups, GuestDetail, GuestRow } from './protocol.js' */
 
 /** @type {Resource<GuestDetail>} */
 const detail = new Resource();
@@ -22,13 +25,22 @@ const backups = new Resource();
 let refreshes = 0;
 window.addEventListener('hashchange', () => refreshes++);
 
-function renderOverview() {
-  const { progress, actions, links, tables, sshCommand, logCommand } = detail.value ?? {};
+/** @param {GuestRow} guest */
+function renderOverview(guest) {
+  const { progress, actions, links, tables, healthy, sshCommand, logCommand } = detail.value ?? {};
   setText(byId('overview-error'), detail.error);
   setText(byId('progress'), progress);
   renderActions(byId('guest-actions'), actions);
-  syncChildren(byId('links'), links, ({ text, url }) => `${text} ${url}`,
-    ({ text, url }) => element('li', {}, externalLink(text, url)), () => {});
+  setEnabled(byId('open-terminal'), isLive() && guest.reachable);
+  byId('open-terminal').onclick = () => {
+    navigate(guestPath(guest.key, 'terminal'));
+    openTerminal(guest);
+  };
+  renderProblemList(byId('guest-problems'), live.status?.problems?.filter((problem) => problem.guest === guest.key) ?? []);
+  renderLinks(byId('links'), links, true);
+  byId('healthy').hidden = !healthy?.rows;
+  setText(byId('healthy-title'), `Healthy conditions (${healthy?.rows?.length})`);
+  renderTables(byId('healthy-tables'), healthy && [healthy]);
   renderTables(byId('guest-tables'), tables);
   renderCommand(byId('ssh-command'), sshCommand);
   renderCommand(byId('log-command'), logCommand);
@@ -54,6 +66,8 @@ export function renderGuest() {
   setText(byId('guest-message'), guest ? guest.message : absence);
   byId('guest-body').hidden = !guest;
   followLog(tab === 'log' ? guest : undefined);
+  followUsage(tab === 'overview' ? guest : undefined);
+  byId('tabs').hidden = !guest;
   if (!guest) return;
 
   for (const name of ['overview', 'terminal', 'log', 'backups']) {
@@ -64,7 +78,7 @@ export function renderGuest() {
   const version = `${guest.revision} ${refreshes} ${isLive()}`;
   detail.require(`guest?${guestQuery(guest)}`, version);
   if (tab === 'backups') backups.require(`backups?${guestQuery(guest)}`, version);
-  renderOverview();
+  renderOverview(guest);
   renderBackups();
   renderTerminal(guest);
 }

@@ -3,6 +3,7 @@
 import { dropSocket, guestQuery, openSocket } from './api.js';
 import { byId, setEnabled, setText } from './dom.js';
 import { isLive } from './live.js';
+import { LogView } from './logview.js';
 
 /** @import { Control, GuestRow } from './protocol.js' */
 
@@ -16,7 +17,7 @@ let followed = '';
 /** @param {GuestRow} guest */
 function start(guest) {
   dropSocket(socket);
-  output.replaceChildren();
+  const view = new LogView(output);
   setText(status, 'Following the output of the startup script…');
   const decoder = new TextDecoder();
   let unwritten = '';
@@ -26,7 +27,7 @@ function start(guest) {
   const write = () => {
     if (socket !== current) return;
     const atEnd = output.scrollHeight - output.scrollTop - output.clientHeight < 24;
-    output.append(unwritten);
+    view.write(unwritten);
     unwritten = '';
     if (atEnd) output.scrollTop = output.scrollHeight;
   };

@@ -12,6 +12,7 @@ import { followLog } from './log.js';
 import { renderOffers } from './offers.js';
 import { renderProblems } from './problems.js';
 import { currentRoute, takeCode } from './router.js';
+import { followUsage } from './usage.js';
 import { hideNotice, renderState } from './widgets.js';
 
 /** @type {Record<string, () => void>} */
@@ -52,7 +53,9 @@ function render() {
     for (const other of document.querySelectorAll('section')) other.hidden = other !== section;
     /** @type {HTMLDialogElement} */ (byId('dialog')).close();
     followLog();
+    followUsage();
   }
+  document.body.classList.toggle('terminal', screen === 'guest' && route.tab === 'terminal' && live.guests.has(route.key));
   renderHeader(screen);
   renderDialog();
   screens[screen]?.();
@@ -73,6 +76,7 @@ window.addEventListener('hashchange', async () => {
   location.reload();
 });
 document.addEventListener('loaded', render);
+document.addEventListener('visibilitychange', render);
 
 const firstCode = takeCode();
 if (firstCode !== undefined) await login(firstCode);

@@ -10,13 +10,18 @@ import { renderCommand, renderWarnings } from './widgets.js';
 /** @param {HTMLElement} box @param {Problem[]} problems */
 export function renderProblemList(box, problems) {
   const create = () => element('div', { class: 'callout' },
-    element('h2'), element('p'), element('p', { class: 'remedy' }), element('div', { class: 'command' }), element('div', { class: 'toolbar' }));
-  syncChildren(box, problems, ({ key }) => key, create, (node, { title, message, critical = false, remedy = '', command, actions }) => {
+    element('h2'), element('p'), element('p', { class: 'remedy' }), element('div', { class: 'command' }),
+    element('a', { class: 'button' }), element('div', { class: 'toolbar' }));
+  syncChildren(box, problems, ({ key }) => key, create, (node, problem) => {
+    const { title, message, critical = false, remedy, command, actions, guest, page = '', pageLabel } = problem;
     node.classList.toggle('critical', critical);
     setText(find(node, 'h2'), title);
     setText(find(node, 'p'), message);
     setText(find(node, '.remedy'), remedy);
-    renderCommand(find(node, '.command'), command);
+    const hasRemedyHere = page || (guest && actions);
+    renderCommand(find(node, '.command'), hasRemedyHere ? '' : command);
+    setText(find(node, 'a'), pageLabel);
+    find(node, 'a').setAttribute('href', page);
     renderActions(find(node, '.toolbar'), actions);
   });
 }

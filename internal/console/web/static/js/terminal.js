@@ -138,6 +138,7 @@ export function renderTerminal(guest) {
   byId('no-terminal').hidden = live.status?.hasTerminal ?? true;
   byId('terminal-controls').hidden = !live.status?.hasTerminal;
   setText(byId('terminal-status'), shell?.status ?? (guest.reachable ? 'Not connected' : 'The guest is not reachable.'));
+  byId('ssh-command').hidden = open;
   setText(button, open ? 'Disconnect' : 'Connect');
   setEnabled(button, open || (isLive() && guest.reachable));
   button.className = open ? '' : 'primary';
@@ -149,3 +150,22 @@ screenReader.onchange = () => {
   localStorage.setItem('screen-reader', String(screenReader.checked));
   for (const shell of shells.values()) shell.post({ type: 'screenReader', enabled: screenReader.checked });
 };
+
+/** The terminal still fills the window if the browser refuses or leaves its own full screen, as it does on Escape. @param {boolean} full */
+function setFullScreen(full) {
+  document.body.classList.toggle('full', full);
+  setText(byId('full-screen'), full ? 'Exit full screen' : 'Full screen');
+  if (full && document.fullscreenEnabled) document.documentElement.requestFullscreen().catch(() => {});
+  else if (document.fullscreenElement) document.exitFullscreen();
+}
+
+byId('full-screen').onclick = () => {
+  setFullScreen(!document.body.classList.contains('full'));
+  focusTerminal();
+};
+window.addEventListener('hashchange', () => setFullScreen(false));
+
+// Leaving the page ends its shells and their commands, so the browser asks first.
+window.addEventListener('beforeunload', (event) => {
+  if ([...shells.values()].some((shell) => !shell.ended)) event.preventDefault();
+});

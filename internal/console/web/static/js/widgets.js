@@ -8,15 +8,19 @@ import { announce, byId, element, find, setText, syncChildren } from './dom.js';
 export function renderCommand(box, command = '') {
   if ((box.querySelector('code')?.textContent ?? '') === command) return;
   if (!command) return box.replaceChildren();
-  const code = element('code', {}, command);
-  const button = element('button', { 'type': 'button', 'aria-label': `Copy ${command}` }, 'Copy');
+  box.replaceChildren(...withCopyButton(element('code', {}, command), command));
+}
+
+/** @param {HTMLElement} node @param {string} name */
+function withCopyButton(node, name) {
+  const button = element('button', { 'type': 'button', 'aria-label': `Copy ${name}` }, 'Copy');
   button.onblur = () => setText(button, 'Copy');
   // If the browser refuses the clipboard, the user can copy the selection.
-  button.onclick = () => navigator.clipboard.writeText(command).then(() => {
+  button.onclick = () => navigator.clipboard.writeText(node.textContent ?? '').then(() => {
     setText(button, 'Copied');
-    announce('The command is on the clipboard.');
-  }, () => getSelection()?.selectAllChildren(code));
-  box.replaceChildren(code, button);
+    announce('The text is on the clipboard.');
+  }, () => getSelection()?.selectAllChildren(node));
+  return [node, button];
 }
 
 /** @param {HTMLElement} box @param {string[]} [warnings] */
@@ -45,7 +49,7 @@ export function showNotice({ message, command, warnings = [], url }, failed = fa
   byId('notice-body').replaceChildren(
     element('p', { class: failed ? 'error' : '' }, message),
     ...warnings.map((text) => element('p', { class: 'callout' }, text)),
-    element('p', {}, externalLink(url ?? '', url)),
+    element('p', { class: 'command' }, ...(url ? withCopyButton(element('code', {}, externalLink(url, url)), 'the link') : [])),
     box,
   );
   byId('notice').hidden = false;
@@ -55,6 +59,7 @@ export function showNotice({ message, command, warnings = [], url }, failed = fa
 
 export function hideNotice() {
   byId('notice').hidden = true;
+  byId('notice-body').replaceChildren(); // It can contain a secret link.
 }
 
 byId('dismiss').onclick = () => {

@@ -6,6 +6,7 @@ function runTerminal(port) {
   /** @param {import('../js/terminal.js').FromFrame} message */
   const send = (message) => port.postMessage(message);
   const terminal = new Terminal({
+    allowProposedApi: true, // The choice of a Unicode version requires it.
     scrollback: 5000,
     fontFamily: 'ui-monospace, Menlo, Consolas, "DejaVu Sans Mono", monospace',
     fontSize: 14,
@@ -15,13 +16,19 @@ function runTerminal(port) {
   const fit = new FitAddon.FitAddon();
   const container = /** @type {HTMLElement} */ (document.getElementById('screen'));
   terminal.loadAddon(fit);
+  terminal.loadAddon(new Unicode11Addon.Unicode11Addon());
+  terminal.unicode.activeVersion = '11';
   terminal.open(container);
   // OSC 8 creates links. This handler discards it.
   terminal.parser.registerOscHandler(8, () => true);
   terminal.attachCustomKeyEventHandler((event) => {
-    if (!event.ctrlKey || event.key !== 'F6') return true;
+    const copies = event.shiftKey && event.key.toLowerCase() === 'c';
+    if (!event.ctrlKey || !(copies || event.key === 'F6')) return true;
     event.preventDefault();
-    if (event.type === 'keydown') send({ type: 'exit' });
+    if (event.type !== 'keydown') return false;
+    // The sandbox has no Clipboard API. This command works only after a gesture of the user.
+    if (copies) document.execCommand('copy');
+    else send({ type: 'exit' });
     return false;
   });
 
