@@ -127,11 +127,11 @@ func (s *Server) editRoutes(ctx context.Context, g *guest, edit func(*client.Rou
 }
 
 // editRoute is like editRoutes for one existing route. The function must store its change.
-func (s *Server) editRoute(ctx context.Context, g *guest, host string, edit func(*client.Route) error) error {
+func (s *Server) editRoute(ctx context.Context, g *guest, host string, edit func(*client.RouteTable, *client.Route) error) error {
 	return s.editRoutes(ctx, g, func(t *client.RouteTable, d *client.Deployment) error {
 		for _, r := range d.Spec.Routes {
 			if r.Host == host && r.Contract == g.Contract {
-				return edit(new(t.Describe(d, r)))
+				return edit(t, new(t.Describe(d, r)))
 			}
 		}
 		return fmt.Errorf("%s has no route %.100q: check its overview", g.Name, host)
@@ -160,7 +160,8 @@ func (s *Server) expose(ctx context.Context, g *guest, value string, fields map[
 	err = s.editRoutes(ctx, g, func(t *client.RouteTable, d *client.Deployment) error {
 		route = t.Describe(d, wanted)
 		for _, old := range t.Routes {
-			if old.Host != route.Host {
+			yields := old.Deployment != d && t.Holds(d, old.Host)
+			if old.Host != route.Host || yields {
 				continue
 			}
 			if old.Guest != route.Guest || old.Port != route.Port {
@@ -187,7 +188,7 @@ func (s *Server) expose(ctx context.Context, g *guest, value string, fields map[
 }
 
 func (s *Server) unexpose(ctx context.Context, g *guest, host string) error {
-	return s.editRoute(ctx, g, host, func(r *client.Route) error {
+	return s.editRoute(ctx, g, host, func(_ *client.RouteTable, r *client.Route) error {
 		spec := r.Deployment.Spec
 		spec.Routes = slices.DeleteFunc(spec.Routes, func(other v1alpha1.Route) bool { return other.Host == host })
 		return nil
@@ -196,7 +197,7 @@ func (s *Server) unexpose(ctx context.Context, g *guest, host string) error {
 
 func (s *Server) revoke(ctx context.Context, g *guest, value string) error {
 	host, name, _ := strings.Cut(value, "/")
-	return s.editRoute(ctx, g, host, func(r *client.Route) error {
+	return s.editRoute(ctx, g, host, func(_ *client.RouteTable, r *client.Route) error {
 		i := slices.IndexFunc(r.Links, func(l v1alpha1.RouteLink) bool { return l.Name == name })
 		if i < 0 {
 			return fmt.Errorf("%s has no link %.100q: check the list of share links", host, name)
@@ -209,7 +210,10 @@ func (s *Server) revoke(ctx context.Context, g *guest, value string) error {
 
 // addLink adds a link to a private route. The URL contains the link's token.
 func (s *Server) addLink(ctx context.Context, g *guest, host, name string, lifetime time.Duration) (link v1alpha1.RouteLink, url string, err error) {
-	err = s.editRoute(ctx, g, host, func(r *client.Route) (err error) {
+	err = s.editRoute(ctx, g, host, func(t *client.RouteTable, r *client.Route) (err error) {
+		if !t.Holds(r.Deployment, host) {
+			return fmt.Errorf("another deployment already uses %s, so a link would not work: remove one of the routes", host)
+		}
 		if r.Access == v1alpha1.RoutePublic {
 			return fmt.Errorf("%s is public, so it needs no link: use %s", host, r.URL)
 		}

@@ -5,6 +5,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Visits must share one link until it is revoked. Its token must appear only in the answer to a visit.
@@ -46,6 +50,13 @@ func testRoutes(t *testing.T, p *page) {
 	p.fails(422, "has no link", "/api/actions/revoke", request(links[0].Actions[0].Value, nil))
 	require.NotEqual(t, url, p.act("visit", row, host).URL)
 
+	// A later route with the same host gets no link, and does not block changes of the first route.
+	_, err := p.opts.Client.Create(t.Context(), client.AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "copy"}, Spec: v1alpha1.InfraSpec{
+		Contracts: []v1alpha1.Contract{{Name: "guest"}}, Routes: []v1alpha1.Route{{Host: host, Contract: "guest", Port: 8080}},
+	}}), false)
+	require.NoError(t, err)
+	later := p.awaitState("inf/copy/guest", "Staged")
+	p.fails(422, "another deployment", "/api/actions/visit", ActionRequest{Key: later.Key, UID: later.UID, Value: host})
 	expose(fields{"host": host, "public": "true"})
 	p.fails(422, "is public", "/api/actions/share", request(host, fields{"lifetime": "1h"}))
 }
