@@ -59,7 +59,7 @@ func TestRouteLinks(t *testing.T) {
 }
 
 // One guest has a stored log, and the logs of the other guest wait for it to start. The console must
-// cut a long log between two characters, and must free a slot when a page closes its log.
+// cut a long log at the limit, and must free a slot when a page closes its log.
 func TestLogLimits(t *testing.T) {
 	t.Parallel()
 	m, p, row := startWeb(t, oldHost, "")
@@ -78,7 +78,7 @@ func TestLogLimits(t *testing.T) {
 		})
 	}
 	check(strings.Repeat("x", maxLog), maxLog, "complete")
-	check(strings.Repeat("x", maxLog-1)+"é", maxLog-1, "only the first 1 MiB")
+	check(strings.Repeat("x", maxLog-1)+"é", maxLog, "only the first 1 MiB")
 	waiting := "/api/log" + query(p.rows["inf/web/new"])
 	first := p.dial(waiting)
 	for range maxStreams - 1 {

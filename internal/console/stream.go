@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -163,7 +162,7 @@ type logWriter struct {
 func (w *logWriter) Write(p []byte) (int, error) {
 	if room := maxLog - w.sent; len(p) > room {
 		full := ended("The console shows only the first 1 MiB. To read further, run the command.")
-		_, err := w.Write([]byte(strings.ToValidUTF8(string(p[:room]), "")))
+		_, err := w.Write(p[:room]) // The page's decoder withholds an incomplete character.
 		w.page.cancel(full)
 		return 0, errors.Join(full, err)
 	}

@@ -64,6 +64,8 @@ export function renderGuest() {
   setText(byId('guest-name'), guest?.name ?? key.split('/')[1] ?? key);
   renderState(byId('guest-state'), guest ?? { state: '', tone: '' });
   setText(byId('guest-message'), guest ? guest.message : absence);
+  const repeated = live.status?.problems?.some((problem) => problem.guest === key && problem.message === guest?.message);
+  byId('guest-message').hidden = tab === 'overview' && Boolean(repeated);
   byId('guest-body').hidden = !guest;
   followLog(tab === 'log' ? guest : undefined);
   followUsage(tab === 'overview' ? guest : undefined);

@@ -33,7 +33,7 @@ function runTerminal(port) {
   });
 
   // A hidden frame has no size. The terminal then keeps its previous size.
-  const resize = () => container.clientHeight > 0 && fit.fit();
+  const resize = () => container.clientHeight > 0 && container.clientWidth > 0 && fit.fit();
   resize();
   new ResizeObserver(resize).observe(container);
   terminal.onResize(({ cols, rows }) => send({ type: 'resize', cols, rows }));
