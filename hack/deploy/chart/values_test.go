@@ -36,6 +36,7 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 		"kcp.credentialsNamespace": "other-accounts", "kcp.sniCertificate": true,
 		"notify.secretName": "other-notify", "notify.format": "json", "notify.pingSecretName": "other-ping",
 		"gateway.enabled": true, "gateway.trustedProxies": []any{"10.7.0.0/16"},
+		"gateway.maxRequests": 77, "gateway.routeConcurrency": 7, "gateway.bufferMiB": 78, "gateway.stallTimeout": "79s",
 	}
 	content, err := os.ReadFile(filepath.Join(deployed, chartDir, "values.yaml"))
 	if err != nil {

@@ -82,6 +82,14 @@ gateway:
   # Networks (CIDR) of the proxies whose X-Forwarded-* headers are accepted, such as the pods of your
   # ingress controller.
   trustedProxies: []
+  # Maximum number of open requests and WebSockets of a replica. 0 selects the default, 4096.
+  maxRequests: 0
+  # Number of new requests that a replica forwards to one route at a time. 0 selects the default, 128.
+  routeConcurrency: 0
+  # Memory in MiB for responses that wait for a slow visitor. 0 selects the default, 512.
+  bufferMiB: 0
+  # Time after which a stalled transfer ends. The default is 5m.
+  stallTimeout: ""
 kcp:
   # Serve the workspaces of a kcp.
   enabled: false

@@ -59,6 +59,18 @@ spec:
 {{- with $gateway.trustedProxies }}
         - "--gateway-trusted-proxies={{ join "," . }}"
 {{- end }}
+{{- with $gateway.maxRequests }}
+        - "--gateway-max-requests={{ int . }}"
+{{- end }}
+{{- with $gateway.routeConcurrency }}
+        - "--gateway-route-concurrency={{ int . }}"
+{{- end }}
+{{- with $gateway.bufferMiB }}
+        - "--gateway-buffer-mib={{ int . }}"
+{{- end }}
+{{- with $gateway.stallTimeout }}
+        - "--gateway-stall-timeout={{ . }}"
+{{- end }}
 {{- end }}
 {{- if $kcp.enabled }}
         - --workspaces
@@ -105,7 +117,7 @@ spec:
           periodSeconds: 10
           timeoutSeconds: 5
 {{- with deepCopy (.Values.controller.resources | default dict) }}
-{{- /* Stalled downloads can hold 1280Mi, and the garbage collector lets the heap grow to twice that. */}}
+{{- /* With the default limits, requests can hold about 1.5Gi, and the garbage collector lets the heap grow to twice that. */}}
 {{- if and $gateway.enabled (eq (toString (.limits | default dict).memory) "512Mi") }}
 {{- $_ := set .limits "memory" "3Gi" }}
 {{- end }}
