@@ -1,0 +1,126 @@
+//go:build e2e
+
+package webapps
+
+import (
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testbrowser"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+)
+
+// code-server sets a cookie with a Domain, and checks the Origin of its WebSockets.
+func testCodeServer(e env) {
+	e.inGuest(`echo draft >notes.txt
+		mkdir -p data/User
+		echo '{"files.autoSave": "off", "chat.disableAIFeatures": true}' >data/User/settings.json`)
+	e.serve("env PASSWORD=sesame EXTENSIONS_GALLERY={} code-server --disable-telemetry --disable-update-check --disable-workspace-trust " +
+		"--user-data-dir data --bind-addr 127.0.0.1:" + e.port)
+	link := e.expose()
+	page := e.browse(link)
+	page.Wait(`document.activeElement.type === 'password'`)
+	page.Type("sesame" + testbrowser.Enter)
+	page.Wait(`document.querySelector('.monaco-workbench')`)
+	page.Open("https://" + link.Host + "/?payload=" + url.QueryEscape(`[["openFile","vscode-remote:///root/`+e.host+`/notes.txt"]]`))
+	page.Wait(`document.activeElement.closest('.monaco-editor')?.innerText.includes('draft')`)
+	page.Type("final ")
+	page.See("final draft")
+	page.Ctrl("s")
+	testwait.Until(e, "the saved file", func() error {
+		if text := e.inGuest("cat notes.txt"); text != "final draft" {
+			time.Sleep(time.Second)
+			return fmt.Errorf("the file contains %q", text)
+		}
+		return nil
+	})
+}
+
+// JupyterLab accepts only localhost as its name, and compares Origin and Referer with that name.
+func testJupyterLab(e env) {
+	e.inGuest(`echo '{"nbformat": 4, "nbformat_minor": 4, "metadata": {"kernelspec": {"name": "python3", "display_name": "Python"}},
+		"cells": [{"cell_type": "code", "metadata": {}, "execution_count": null, "outputs": [], "source": "1234 * 5678"}]}' >product.ipynb`)
+	e.serve("env JUPYTER_TOKEN=sesame jupyter lab --allow-root --no-browser --LabApp.extension_manager=readonly --port " + e.port)
+	page := e.browse(e.expose())
+	page.See("403")
+	page.Open(e.expose("--as-localhost").String() + "lab/tree/product.ipynb?token=sesame")
+	page.See("1234 * 5678")
+	page.Wait(`document.querySelector('.jp-Notebook-ExecutionIndicator[data-status=idle]')`)
+	page.Activate()
+	testbrowser.Eval[bool](page, `document.querySelector('.jp-Notebook .cm-content').focus(); true`)
+	page.Ctrl(testbrowser.Enter)
+	page.See("7006652")
+}
+
+// The browser requests all 600 modules at once. Vite then reports an edit over its WebSocket.
+func testVite(e env) {
+	e.inGuest(`echo '<body><script type="module" src="/main.js"></script>' >index.html
+		for i in $(seq 600); do
+			echo 'window.loaded = (window.loaded ?? 0) + 1' >module$i.js
+			echo "import './module$i.js'"
+		done >main.js
+		echo 'document.body.append(loaded + " modules")' >>main.js`)
+	e.serve(fmt.Sprintf("node %q --host 127.0.0.1 --port %s", e.path("test/webapps/node_modules/.bin/vite"), e.port))
+	page := e.browse(e.expose())
+	page.See("Blocked request")
+	page.Open(e.expose("--as-localhost").String())
+	page.See("600 modules")
+	e.inGuest(`echo 'document.body.append(" and an edit")' >>main.js`)
+	page.See("600 modules and an edit")
+}
+
+// git sends its password only after a challenge. The guest refuses a request that still has the password.
+func testGit(e env) {
+	e.inGuest(`git init --quiet --bare --initial-branch=main repo
+		git -C repo config http.receivepack true
+		mkdir cgi-bin
+		printf '#!/bin/sh\ntest -z "$HTTP_AUTHORIZATION" && exec git http-backend\n' >cgi-bin/git
+		chmod +x cgi-bin/git`)
+	e.serve("env GIT_PROJECT_ROOT=$PWD GIT_HTTP_EXPORT_ALL=1 busybox httpd -f -p 127.0.0.1:" + e.port)
+	link, dir := e.expose(), e.TempDir()
+	remote := func(password string) string { return "https://me:" + password + "@" + link.Host + "/cgi-bin/git/repo" }
+	git := func(args ...string) []string {
+		return append([]string{
+			"-C", dir, "-c", "user.name=Me", "-c", "user.email=me@example.net",
+			"-c", "http.sslCAInfo=" + e.caddy.CAFile, "-c", "http.curloptResolve=" + link.Host + ":127.0.0.1",
+		}, args...)
+	}
+	refusal, err := e.command("git", git("clone", remote("wrong"), ".")...).CombinedOutput()
+	require.Error(e, err)
+	require.Contains(e, string(refusal), "Authentication failed")
+	e.output(e.command("git", git("clone", remote(link.Query().Get("token")), ".")...))
+	e.output(e.command("git", git("commit", "--allow-empty", "--message", "Pushed with a token")...))
+	e.output(e.command("git", git("push", "origin", "HEAD:main")...))
+	require.Equal(e, "Pushed with a token", e.inGuest("git -C repo log --format=%s"))
+}
+
+// A service worker answers every navigation, and the browser's link is revoked. A new link must work,
+// and the site must keep its storage and regain its worker.
+func testServiceWorker(e env) {
+	e.inGuest(`echo '<body>From the guest<script>navigator.serviceWorker.register("/worker.js")</script>' >index.html
+		echo 'oninstall = () => skipWaiting()
+		onfetch = e => { if (e.request.mode === "navigate") e.respondWith(new Response("From the worker")) }' >worker.js`)
+	e.serve("busybox httpd -f -p 127.0.0.1:" + e.port)
+	home := "https://" + e.expose().Host
+	page := e.browse(e.link("share", e.host, "--name", "first"))
+	testbrowser.Eval[string](page, `navigator.serviceWorker.ready.then(() => localStorage.note = 'kept')`)
+	page.Open(home)
+	page.See("From the worker")
+	e.infra("share", e.host, "--revoke", "first")
+	page.Wait(`fetch('/', {cache: 'no-store'}).then(r => window.refused = r.status === 401) && window.refused`)
+
+	page.Open(e.link("share", e.host).String())
+	page.See("From the guest")
+	require.Equal(e, 200, testbrowser.Eval[int](page, `fetch('/', {cache: 'no-store'}).then(r => r.status)`))
+	testwait.Until(e, "the site's own worker", func() error {
+		time.Sleep(3 * time.Second) // Each navigation postpones the browser's check for an update.
+		if page.Open(home); page.Text() != "From the worker" {
+			return fmt.Errorf("the page shows %q", page.Text())
+		}
+		return nil
+	})
+	require.Equal(e, "kept", testbrowser.Eval[string](page, "localStorage.note"))
+}
