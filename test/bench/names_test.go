@@ -30,7 +30,7 @@ const (
 	// These are the sizes of the responses in bytes.
 	smallBytes, downloadBytes = 1 << 10, 256 << 20
 
-	routedHost, routeToken = "web.localhost", "benchmark"
+	routedHost, routeToken = "web.example.net", "benchmark"
 )
 
 var named []measure.Row
@@ -40,6 +40,10 @@ var named []measure.Row
 type site struct{ written atomic.Int64 }
 
 func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get("Upgrade") != "" {
+		echoOnce(w, r)
+		return
+	}
 	size, _ := strconv.Atoi(r.URL.Path[1:]) // the client checks the length
 	w.Header().Set("Content-Length", strconv.Itoa(size))
 	w.Header().Set("Peer", r.RemoteAddr)
@@ -120,11 +124,23 @@ func BenchmarkNames(b *testing.B) {
 	}
 	row("Small request", "`ssh -L`", measure.Turns(b, 50, smallRequests, gateway.side(smallBytes), forwarded.side(smallBytes)),
 		"≤ 1.5", "parsing and writing HTTP twice more, and checking the token")
+	// This comes before the downloads, whose freed memory the WebSockets would reuse.
+	alone, before := measure.Turns(b, 50, smallRequests, gateway.side(smallBytes)), e.rss(b)
+	stop := gateway.openSockets(b)
+	perSocket := (e.rss(b) - before) / idleSockets
+	beside := measure.Turns(b, 50, smallRequests, gateway.side(smallBytes))
+	stop()
+	row("Small request beside 2,000 idle WebSockets", "without them", append(beside, alone...), "≤ 1.2", "checking each stream's link once a second")
+	memory := measure.Row{What: "Memory of an idle WebSocket", Ours: fmt.Sprintf("%d KiB", perSocket>>10), Theirs: "—", Goal: "—", Where: "copy buffers and goroutines"}
+	memory.Log(b)
+	named = append(named, memory)
+	row("Page with 1,000 resources", "Caddy and `ssh -L`", measure.Turns(b, 2, 11, gateway.page(b), forwarded.page(b)),
+		"≤ 1.3", "parsing and writing HTTP twice more")
 	row("Download time", "`ssh -L`", measure.Turns(b, 1, 7, gateway.side(downloadBytes), forwarded.side(downloadBytes)),
 		"≤ 1.25", "encryption and copying")
-	alone := measure.Turns(b, 50, smallRequests, gateway.side(smallBytes))
-	stop := web.stall(b, gateway)
-	beside := measure.Turns(b, 50, smallRequests, gateway.side(smallBytes))
+	alone = measure.Turns(b, 50, smallRequests, gateway.side(smallBytes))
+	stop = web.stall(b, gateway)
+	beside = measure.Turns(b, 50, smallRequests, gateway.side(smallBytes))
 	stop()
 	row(fmt.Sprintf("Small request beside %d stalled downloads", stalledDownloads), "without them", append(beside, alone...),
 		"≤ 2", "all streams share one SSH connection, but each has its own window")
@@ -207,6 +223,6 @@ func (e *env) logIn(ctx context.Context, _ int) (time.Duration, error) {
 func namesSection() *measure.Section {
 	return &measure.Section{
 		Title: measure.Names, Rows: named,
-		Intro: fmt.Sprintf("Measured on %s:\nthe gateway of `infra-apiserver dev --guests=local` on loopback, without TLS.", machine),
+		Intro: fmt.Sprintf("Measured on %s:\nthe gateway of `infra-apiserver dev --guests=local` on loopback. Only the page uses TLS.", machine),
 	}
 }
