@@ -41,6 +41,10 @@ WEB := internal/console/web
 XTERM := $(WEB)/static/terminal/xterm/LICENSE.xterm
 WEB_TOOLS := $(WEB)/node_modules/.package-lock.json
 
+# The applications that e2e-webapps runs in a guest.
+WEBAPPS := .cache/webapps/bin/code-server
+VITE := test/webapps/node_modules/.package-lock.json
+
 ##@ Develop
 
 .PHONY: help
@@ -103,7 +107,7 @@ reference: build ## Regenerate only the field and flag references in docs/refere
 
 .PHONY: clean
 clean: ## Remove the build output and the dev server's data, but not Go's caches
-	rm -rf bin dist hack/bin .cache .infra test/pds/node_modules $(WEB)/node_modules $(dir $(XTERM))
+	rm -rf bin dist hack/bin .cache .infra test/pds/node_modules test/webapps/node_modules $(WEB)/node_modules $(dir $(XTERM))
 
 ##@ Test
 
@@ -125,7 +129,7 @@ STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/s
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross test test-integration test-postgres test-console race fuzz e2e e2e-console e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node release: export GOGC := 400
+verify cross test test-integration test-postgres test-console race fuzz e2e e2e-console e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-webapps e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node release: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
@@ -133,7 +137,7 @@ GO_TEST = $(GO) test -count=1 -vet=off
 
 # verify mostly computes, so it runs beside the targets that mostly wait.
 GATE := gate-tools +verify e2e-guests test-console test-postgres test
-SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
+SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-webapps e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
 
 # `make test` leaves out the tests that the machine cannot run. In these targets, such tests fail.
 gate test-all test-integration: export STRICT := 1
@@ -214,10 +218,11 @@ screenshot: $(BROWSER) ## Regenerate the README's screenshot, docs/console.png
 .PHONY: e2e
 e2e: ## Run all end-to-end suites below, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
-e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
+e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-webapps e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
 e2e: $(if $(filter ./test/console ./internal/testutil/testbrowser,$(E2E_PKGS)),$(BROWSER))
+e2e: $(if $(filter ./test/webapps,$(E2E_PKGS)),needs-webapps $(BROWSER) $(WEBAPPS) $(VITE))
 e2e: $(if $(filter ./internal/backup/% ./test/e2e/backups,$(E2E_PKGS)),needs-test bin/weed)
 e2e: $(if $(filter ./test/services ./internal/provider/qemu%,$(E2E_PKGS)),needs-qemu $(SERVICE_IMAGES))
 e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(filter-out ./internal/backup/%,$(E2E_PKGS))),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
@@ -248,6 +253,10 @@ e2e-backups: needs-test needs-postgres user-namespaces bin/weed $(CONTROL_PLANE)
 .PHONY: e2e-oldest-kubernetes
 e2e-oldest-kubernetes: $(OLDEST_KUBE)/bin/kube-apiserver ## Run e2e-control-planes and e2e-guests on the oldest supported Kubernetes (requires micromamba)
 	TEST_KUBERNETES_DIR=$(CURDIR)/$(<D) $(MAKE) --no-print-directory --keep-going e2e-control-planes e2e-guests
+
+.PHONY: e2e-webapps
+e2e-webapps: needs-test needs-webapps $(BROWSER) $(WEBAPPS) $(VITE) ## Compare the gateway with Caddy alone, and use code-server, JupyterLab, Vite and git behind both (requires micromamba)
+	$(E2E_TEST) -p 1 -run '^Test(SameAsCaddyAlone|Applications|GuestWithDataFromCreateToUndelete)$$' ./internal/gateway ./test/webapps ./test/console
 
 .PHONY: e2e-tools
 e2e-tools: needs-test needs-tools user-namespaces ## Reach guests with rsync and Ansible after `kubectl infra ssh-config`
@@ -306,7 +315,7 @@ BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane
 
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench
-bench: needs-test needs-postgres needs-relay needs-qemu $(BROWSER) bin/weed bin/machine/initrd $(SERVICE_IMAGES) $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
+bench: needs-test needs-postgres needs-relay needs-webapps needs-qemu $(BROWSER) bin/weed bin/machine/initrd $(SERVICE_IMAGES) $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
 	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 90m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
 
 ##@ Check
@@ -396,6 +405,12 @@ bin/weed:
 	micromamba create --yes --quiet --override-channels --channel conda-forge --prefix $(CURDIR)/.cache/seaweedfs seaweedfs=$(SEAWEEDFS_VERSION)
 	install -D .cache/seaweedfs/bin/weed $@
 
+CODE_SERVER_VERSION := 4.114.0
+JUPYTERLAB_VERSION := 4.6.4
+$(WEBAPPS):
+	@command -v micromamba >/dev/null || { echo "Install micromamba, which installs code-server and JupyterLab." >&2; exit 1; }
+	micromamba create --yes --quiet --override-channels --channel conda-forge --prefix $(CURDIR)/.cache/webapps code-server==$(CODE_SERVER_VERSION) jupyterlab==$(JUPYTERLAB_VERSION)
+
 bin/nfpm: hack/nfpm/go.mod hack/nfpm/go.sum
 	@mkdir -p bin
 	cd hack/nfpm && $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/goreleaser/nfpm/v2/cmd/nfpm $(CURDIR)/$@
@@ -442,6 +457,6 @@ bin/machine/disk.qcow2: test/node/disk.sh bin/machine/initrd
 $(XTERM): $(WEB)/package-lock.json hack/update-xterm.sh
 	hack/update-xterm.sh $(NPM_FLAGS)
 
-$(REFERENCE_PDS) $(WEB_TOOLS): %/node_modules/.package-lock.json: %/package.json %/package-lock.json
+$(REFERENCE_PDS) $(WEB_TOOLS) $(VITE): %/node_modules/.package-lock.json: %/package.json %/package-lock.json
 	cd $* && npm ci --include=dev --ignore-scripts --no-audit --no-fund --loglevel=error
 	touch $@

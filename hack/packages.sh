@@ -6,10 +6,10 @@
 set -euo pipefail
 
 usage() {
-  echo "usage: $0 check|install SUITE... (suites: test postgres e2e console gate race tools qemu standalone relay node all)" >&2
+  echo "usage: $0 check|install SUITE... (suites: test postgres e2e console gate race webapps tools qemu standalone relay node all)" >&2
   exit 2
 }
-[[ "$*" =~ ^(check|install)( (test|postgres|e2e|console|gate|race|tools|qemu|standalone|relay|node|all))+$ ]] || usage
+[[ "$*" =~ ^(check|install)( (test|postgres|e2e|console|gate|race|webapps|tools|qemu|standalone|relay|node|all))+$ ]] || usage
 action=$1
 shift
 wanted=$*
@@ -51,7 +51,7 @@ e2fsprogs                    qemu,node                         mke2fs /sbin/mke2
 ovmf                         qemu                              /usr/share/OVMF
 openssh-server               standalone,relay                  /usr/sbin/sshd
 chromium                     console,standalone                chromium
-caddy                        standalone                        caddy
+caddy                        standalone,webapps                caddy
 pebble                       standalone                        pebble
 containernetworking-plugins  node                              /usr/lib/cni/bridge
 iptables                     standalone,node                   iptables
