@@ -97,7 +97,7 @@ func (c *Client) StoredBackups(ctx context.Context, r BackupRepository) (*Backup
 		return nil, unread
 	case unread != nil:
 		known.Problem = strings.TrimPrefix(known.Problem+"; the list comes from the status: "+unread.Error(), "; ")
-		return known, nil
+		return known, nil //nolint:nilerr // the list reports the error
 	case len(list.Items) == 0 && len(known.Items) > 0:
 		list.Problem = "the contract had backups, but the storage has none: check its location"
 	case r.Guest.Deployment.PhaseOf(r.Contract) == v1alpha1.ContractPhaseDeployed:

@@ -107,7 +107,7 @@ func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 	case receipt == nil && unchanged && d.status.Receipt != nil: // Keep the condition during an outage of the bidder's PDS.
 	case stop != nil && stop.Reason == v1alpha1.ReasonSuspended && want.PowerState == "":
 		set(metav1.ConditionFalse, v1alpha1.ReasonSuspended, stop.Message)
-	case applied && receipt.Stop != nil && receipt.Stop.Cause == market.StoppedByRequester && reasonOf(receipt.Stop.Reason) != "":
+	case applied && stoppedUncleanly(receipt):
 		set(metav1.ConditionTrue, v1alpha1.ReasonPowerApplied, "the guest may have lost its most recent writes; the host reports"+reasonOf(receipt.Stop.Reason))
 	case applied:
 		set(metav1.ConditionTrue, v1alpha1.ReasonPowerApplied, "")
@@ -122,6 +122,11 @@ func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 			d.requeueBy(d.Now.Add(pollInterval(&condition(d.status.Conditions, v1alpha1.ConditionPowerApplied).LastTransitionTime, d.Now) + outageWait))
 		}
 	}
+}
+
+// stoppedUncleanly reports whether the host has stopped the guest on request, but reports a difficulty.
+func stoppedUncleanly(receipt *socialweb.MarketReceipt) bool {
+	return receipt.Stop != nil && receipt.Stop.Cause == market.StoppedByRequester && reasonOf(receipt.Stop.Reason) != ""
 }
 
 func guestStopped(s *v1alpha1.ComputeContractStatus) bool {

@@ -140,7 +140,8 @@ func (b *backup) streamAll(ctx context.Context, mode spooling) (*scan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s, s.finish(ctx)
+	err = s.finish(ctx)
+	return s, err
 }
 
 // regular pauses the guest only if the files change during the backup.

@@ -104,7 +104,7 @@ func (p *spool) copyOf(st *unix.Stat_t) (*fileCopy, error) {
 	}
 	if !fits || p.ctx.Err() != nil {
 		p.refused[key] = need
-		return nil, nil
+		return nil, nil //nolint:nilerr // the backup continues without a discarded spool
 	}
 	delete(p.refused, key)
 	p.copies[key] = &fileCopy{spool: p, space: need}

@@ -7,7 +7,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -41,7 +40,7 @@ func OwnsData(c *v1alpha1.ComputeContract) bool { return Adopted(c) || Held(c) |
 // AwaitsRestore reports whether the guest was created to receive a backup and has not run its user
 // data. Such a guest has nothing to lose.
 func AwaitsRestore(c *v1alpha1.ComputeContract) bool {
-	createdWithData := Role(c) != "" && annotation.Enabled(c.Annotations[v1alpha1.AnnotationCreatedWithData])
+	createdWithData := Role(c) != "" && c.Annotations[v1alpha1.AnnotationCreatedWithData] == "true"
 	return createdWithData && !Claimed(c) && !Configured(c)
 }
 

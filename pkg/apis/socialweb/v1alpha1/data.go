@@ -33,8 +33,10 @@ const (
 	MaxListedBackupsTotal = 1024
 	// MaxAppliedFrom limits the entries of GuestDataStatus.AppliedFrom.
 	MaxAppliedFrom = 32
-	// MaxListeningPorts and MaxTakenPorts limit the lists of ports in GuestDataStatus.
-	MaxListeningPorts, MaxTakenPorts = 64, 256
+	// MaxListeningPorts limits the entries of GuestDataStatus.ListeningPorts.
+	MaxListeningPorts = 64
+	// MaxTakenPorts limits the entries of GuestDataStatus.TakenPorts.
+	MaxTakenPorts = 256
 	// MaxBackupTokenBytes limits BackupLocation.Request, GuestDataStatus.FenceID and the values of the
 	// annotations that request a backup.
 	MaxBackupTokenBytes = 253
