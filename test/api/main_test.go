@@ -97,8 +97,14 @@ func metricsText() []byte {
 func secretsIn(where string, text []byte) (out []string) {
 	secrets.Lock()
 	defer secrets.Unlock()
+	// The tokens share a few prefixes, so one search for a prefix rules out many of them.
+	hasPrefix := map[string]bool{"": false}
 	for i, w := range secrets.words {
-		if w != "" && bytes.Contains(text, []byte(w)) {
+		prefix := w[:min(len(w), 16)]
+		if _, searched := hasPrefix[prefix]; !searched {
+			hasPrefix[prefix] = bytes.Contains(text, []byte(prefix))
+		}
+		if hasPrefix[prefix] && bytes.Contains(text, []byte(w)) {
 			out = append(out, fmt.Sprintf("secret %d in %s", i, where))
 		}
 	}
