@@ -39,10 +39,10 @@ func unsaved(c *socialweb.ComputeContract) string {
 	return ", so changes since " + c.Status.Data.Backups[0].Time.UTC().Format(time.RFC3339) + " are not backed up"
 }
 
-// hookDuty returns a clause that says what the guest's hook must do in a move, or "" if it has none.
+// hookDuty returns a clause that says what a hook must do so that a move loses no write.
 func hookDuty(c *socialweb.ComputeContract) string {
 	if c.Status.Data == nil || !c.Status.Data.HasHook {
-		return ""
+		return "; services are not shut down, so data that is only in memory is lost unless /etc/infra/before-backup saves it"
 	}
 	return "; if /etc/infra/before-backup writes a dump, it must first stop the writers when INFRA_BACKUP is final, or later writes are lost"
 }
