@@ -60,7 +60,6 @@ func (w *world) moveAndInstall(t testing.TB) {
 	}
 	_, other := w.placement()
 	other.offer(t, images(t, bareImage))
-	w.edit(t, "add", "contracts/0/vmReadyTimeoutSec", "1200") // for an emulated boot with cloud-init
 	w.move(t)
 	require.Contains(t, w.infra(t, "logs"), "Setting up ")
 	other.offer(t, images(t, installedImage))

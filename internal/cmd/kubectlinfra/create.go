@@ -42,7 +42,7 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 			"and keeps running. --from does not copy checks.\n\n" +
 			"If you press Ctrl-C or --timeout expires, the Infra stays and the request continues.",
 		Example: "  kubectl infra create dev\n  kubectl infra create web --cpu 2 --memory 4Gi --port 80 --port admin=8080 --user-data setup.sh\n" +
-			"  kubectl infra create db --data /var/lib/postgresql --prepare install.sh --check 5432\n  kubectl infra create copy --from db@latest\n" +
+			"  kubectl infra create db --data /etc/postgresql --data /var/lib/postgresql --prepare install.sh --check 5432\n  kubectl infra create copy --from db@latest\n" +
 			"  kubectl infra create app --user-data setup.sh --check 8080/healthz --check 'pg_isready -q'\n" +
 			"  kubectl infra create web --dry-run -o yaml > web.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {

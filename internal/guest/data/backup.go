@@ -266,6 +266,10 @@ func (b *backup) final(ctx context.Context) (wire.Result, error) {
 		if _, err := b.streamAll(ctx, spoolAll); err != nil {
 			return wire.Result{}, err
 		}
+		b.session.oweResume()
+		if err := b.session.System.StopServices(ctx); err != nil { // the fence stops a service that hangs
+			b.warnings.addf("data that was only in memory may be missing: %v", err)
+		}
 	}
 	id, err := b.session.System.Fence(ctx, b.request.Paths)
 	if err != nil {

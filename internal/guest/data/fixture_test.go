@@ -53,6 +53,9 @@ type system struct {
 	// These optional functions run before a pause, before a fence and at the end of a pause.
 	onPause, onFence func()
 	onResume         func() error
+	// stopped is true while the services are stopped. onStop is optional, and runs when they stop.
+	stopped bool
+	onStop  func() error
 	// pauseErr makes each pause fail.
 	pauseErr error
 	// used is the part of diskSize that is not free.
@@ -84,6 +87,15 @@ func (s *system) FenceID(context.Context) (string, error) { return s.fence, nil 
 func (s *system) Fenced() bool                            { return s.fence != "" }
 func (s *system) Unfence(context.Context) error           { s.fence = ""; return nil }
 func (s *system) Kill(context.Context) error              { return errors.ErrUnsupported }
+
+func (s *system) StartServices(context.Context) error { s.stopped = false; return nil }
+
+func (s *system) StopServices(context.Context) error {
+	if s.stopped = true; s.onStop != nil {
+		return s.onStop()
+	}
+	return nil
+}
 
 func (s *system) Names() (owners.Names, error) {
 	return owners.Names{Users: map[uint32]string{uint32(os.Geteuid()): "app"}, Groups: map[uint32]string{uint32(os.Getegid()): "app"}}, nil

@@ -2,6 +2,7 @@ package data
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,10 +16,10 @@ import (
 // ResumeHook is the program that starts what Hook has stopped for a final backup, if it exists.
 const ResumeHook = "/etc/infra/resume"
 
-// resumeFile exists from before a final backup's hook or an unfence until ResumeHook has succeeded.
+// resumeFile exists from before a final backup stops a service, or from an unfence, until resume has succeeded.
 const resumeFile = "resume"
 
-// oweResume records that ResumeHook must run, so that the next session runs it if this one is killed.
+// oweResume records that resume must run, so that the next session runs it if this one is killed.
 func (s *session) oweResume() {
 	// Otherwise a write to a lost connection would end the process. Hooks would inherit signal.Ignore.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
@@ -30,26 +31,36 @@ func (s *session) owesResume() bool {
 	return s.resumeOwed || exists(filepath.Join(s.State, resumeFile))
 }
 
-// resume runs ResumeHook if it is owed and the guest is not fenced, even if the session has ended.
+// resume starts the stopped services if that is owed and the guest is not fenced, even if the session has ended.
 func (s *session) resume(ctx context.Context) error {
 	if !s.owesResume() || s.System.Fenced() {
 		return nil
 	}
-	if program := filepath.Join(s.Root, ResumeHook); exists(program) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.HookTimeout)
-		defer cancel()
-		// The hook's services outlive this process, so they must not inherit a pipe to it. They also need
-		// their own session, because a pause and a fence spare the requester's.
-		cmd := exec.CommandContext(ctx, program) //nolint:gosec // the guest's owner provides the hook
-		cmd.Dir, cmd.SysProcAttr = s.Root, &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
-		if err := cmd.Run(); err != nil && ctx.Err() != nil {
-			return fmt.Errorf("%s did not finish within %s; start its services in the background", ResumeHook, s.HookTimeout)
-		} else if err != nil {
-			return fmt.Errorf("%s failed: %w; run it in the guest to see its output", ResumeHook, err)
-		}
+	ctx = context.WithoutCancel(ctx)
+	if err := errors.Join(s.System.StartServices(ctx), s.runResumeHook(ctx)); err != nil {
+		return err
 	}
 	s.resumeOwed = false
 	_ = os.Remove(filepath.Join(s.State, resumeFile)) // at worst, the hook runs again
+	return nil
+}
+
+func (s *session) runResumeHook(ctx context.Context) error {
+	program := filepath.Join(s.Root, ResumeHook)
+	if !exists(program) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.HookTimeout)
+	defer cancel()
+	// The hook's services outlive this process, so they must not inherit a pipe to it. They also need
+	// their own session, because a pause and a fence spare the requester's.
+	cmd := exec.CommandContext(ctx, program) //nolint:gosec // the guest's owner provides the hook
+	cmd.Dir, cmd.SysProcAttr = s.Root, &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Run(); err != nil && ctx.Err() != nil {
+		return fmt.Errorf("%s did not finish within %s; start its services in the background", ResumeHook, s.HookTimeout)
+	} else if err != nil {
+		return fmt.Errorf("%s failed: %w; run it in the guest to see its output", ResumeHook, err)
+	}
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package data_test
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -88,4 +89,27 @@ func TestResumeAfterLostSession(t *testing.T) {
 			require.Equal(t, "T", g.run("cut -d' ' -f3 /proc/$(cat /tmp/service)/stat"))
 		})
 	}
+}
+
+func TestFinalBackupHasWhatServicesSaveAtShutdown(t *testing.T) {
+	t.Parallel()
+	m, r := newMachine(t), newRepo(t)
+	m.write("/srv/state", nil)
+	m.onStop = func() error {
+		require.False(t, m.Fenced(), "a fenced service cannot shut down")
+		m.write("/srv/state", []byte("saved"))
+		return errors.New("another unit hangs")
+	}
+	require.Zero(t, m.backup(r, "/srv").Size, "a regular backup stops nothing")
+
+	o := options("/srv")
+	o.Fence = true
+	final, err := m.tryBackup(r, o)
+	require.NoError(t, err)
+	require.EqualValues(t, len("saved"), final.Size)
+	require.Contains(t, final.Warning, "another unit hangs")
+	require.True(t, m.stopped)
+
+	m.session(func(s *transfer.Session) { require.NoError(t, s.Unfence(t.Context())) })
+	require.False(t, m.stopped)
 }

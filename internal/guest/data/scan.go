@@ -175,6 +175,8 @@ func (s *scan) include(d dir, name string, declared bool) (*unix.Stat_t, error) 
 	switch {
 	case err != nil || st == nil || st.Mode&unix.S_IFMT == unix.S_IFSOCK:
 		return nil, err
+	case typeOf(st) == "" && name == "backingFsBlockDev": // Docker creates this device beside its volumes at each start
+		return nil, nil
 	case typeOf(st) == "":
 		s.warnings.addf("the backup leaves out the device %.200s", d.join(name))
 		return nil, nil

@@ -12,15 +12,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/control"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/owners"
+	"socialweb.computer/infra-apiserver/internal/guest/prepare"
 )
 
-// System contains the operations that affect the whole guest. The packages freeze and owners
+// System contains the operations that affect the whole guest. The packages freeze, owners and prepare
 // describe them.
 type System interface {
 	// Configured reports whether the guest has received its user data.
 	Configured() (bool, error)
 	// Pause stops the processes. The function resume fails if the processes did not stay stopped.
 	Pause(ctx context.Context, limit time.Duration) (resume func() error, err error)
+	StopServices(ctx context.Context) error
+	StartServices(ctx context.Context) error
 	Fence(ctx context.Context, paths []string) (string, error)
 	FenceID(ctx context.Context) (string, error)
 	Fenced() bool
@@ -55,6 +58,8 @@ func (thisGuest) Fence(ctx context.Context, paths []string) (string, error) {
 	return freeze.Fence(ctx, paths)
 }
 
+func (thisGuest) StopServices(ctx context.Context) error      { return prepare.StopServices(ctx) }
+func (thisGuest) StartServices(ctx context.Context) error     { return prepare.StartServices(ctx) }
 func (thisGuest) FenceID(ctx context.Context) (string, error) { return freeze.FenceID(ctx) }
 func (thisGuest) Fenced() bool                                { return freeze.Fenced() }
 func (thisGuest) Unfence(ctx context.Context) error           { return freeze.Unfence(ctx) }

@@ -2,7 +2,7 @@
 //
 // [Begin] starts a detached process that calls [Run]. That process runs the script, and then stops the
 // units and processes that the script has started. The units stay stopped, even after a reboot, until
-// [Start] is called for the guest's configuration.
+// [Start] is called for the guest's configuration. [StopServices] stops them again for the final backup.
 //
 // All state is in guest.PrepareDir, because the running agent can be from an earlier release.
 package prepare

@@ -117,7 +117,7 @@ func (r *record) unitsAfterBoot(ctx context.Context, s *setup.Setup) (*units, er
 			return nil, err
 		}
 	}
-	return readUnits(ctx, s)
+	return readUnits(ctx, s.Processes.Capture)
 }
 
 func runScript(ctx context.Context, s *setup.Setup, script []byte) error {

@@ -35,6 +35,8 @@ type units struct {
 	Started map[string]unit `json:"started"`
 	// Enabled lists the units that the next boot starts.
 	Enabled []string `json:"enabled"`
+	// active lists the units that have finished starting, and that can start again after they stop.
+	active []string
 }
 
 type unit struct {
@@ -44,8 +46,8 @@ type unit struct {
 	Transient bool `json:"transient,omitempty"`
 }
 
-func readUnits(ctx context.Context, s *setup.Setup) (*units, error) {
-	list, err := s.Processes.Capture(ctx, "systemctl", "list-units", "--plain", "--full", "--no-legend")
+func readUnits(ctx context.Context, capture func(context.Context, string, ...string) ([]byte, error)) (*units, error) {
+	list, err := capture(ctx, "systemctl", "list-units", "--plain", "--full", "--no-legend")
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +62,7 @@ func readUnits(ctx context.Context, s *setup.Setup) (*units, error) {
 	})
 	slices.Sort(names)
 	show := []string{"show", "--property=Id,ActiveState,InvocationID,DefaultDependencies,RefuseManualStop,Transient", "--"}
-	properties, err := s.Processes.Capture(ctx, "systemctl", append(show, slices.Compact(names)...)...)
+	properties, err := capture(ctx, "systemctl", append(show, slices.Compact(names)...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -96,6 +98,9 @@ func parseUnits(output string, enabled []string) *units {
 		if p["ActiveState"] != "inactive" {
 			u.Started[name] = unit{Invocation: p["InvocationID"], Transient: transient}
 		}
+		if p["ActiveState"] == "active" && !transient {
+			u.active = append(u.active, name)
+		}
 		if slices.Contains(enabled, name) {
 			u.Enabled = append(u.Enabled, name)
 		}
@@ -121,7 +126,7 @@ func (u *units) startedSince(image, before *units) (lasting, transient []string)
 // holdUnits stops the units that the script has started, and returns those that can start again. Until
 // releaseUnits is called, neither they nor the units that the script has enabled can start.
 func holdUnits(ctx context.Context, s *setup.Setup, image, before *units) ([]string, error) {
-	now, err := readUnits(ctx, s)
+	now, err := readUnits(ctx, s.Processes.Capture)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +148,7 @@ func holdUnits(ctx context.Context, s *setup.Setup, image, before *units) ([]str
 		return started, err
 	}
 	// A container can outlive its daemon, and a timer or a socket may have started a service meanwhile.
-	if now, err = readUnits(ctx, s); err != nil {
+	if now, err = readUnits(ctx, s.Processes.Capture); err != nil {
 		return started, err
 	}
 	return started, changeUnits(ctx, s, "stop", slices.Concat(now.startedSince(image, before)))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testtransfer"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -16,14 +17,14 @@ import (
 )
 
 // installUnits starts a service, a socket and a timer, and only enables another service. Its first run
-// reboots the machine. The service copies the Secret when it starts.
+// reboots the machine. The service copies the Secret when it starts, and saves it when it stops.
 const installUnits = `#!/bin/sh -e
 cd /etc/systemd/system
 unit() { printf "$2\n[Install]\nWantedBy=multi-user.target\n" >$1; }
-unit app.service '[Service]\nExecStartPre=-cp /run/secrets/infra/token /run/seen\nExecStart=sleep infinity\nRestart=always'
+unit app.service '[Service]\nExecStartPre=-cp /run/secrets/infra/token /run/seen\nExecStart=sleep infinity\nExecStop=-cp /run/seen /root/state/\nRestart=always'
 unit app.socket '[Socket]\nListenStream=7000'
 unit app.timer '[Timer]\nOnCalendar=*:*:0/5'
-unit later.service '[Service]\nExecStart=sleep infinity'
+unit later.service '[Unit]\nRequires=app.service\n[Service]\nExecStart=sleep infinity'
 systemctl --quiet enable app.service app.socket app.timer
 systemctl start app.socket app.service app.timer
 if mkdir /root/rebooted; then systemctl reboot; exit 1; fi
@@ -66,6 +67,12 @@ func TestPreparedUnits(t *testing.T) {
 	g.ConfigurePrepared("#!/bin/sh -e\ngrep key /run/seen\n" + active + " >/run/active")
 	g.Expect("cat /run/active; find /etc/systemd -name '*infra-prepare*'", "app.service\nsystemd-journald.service\napp.socket\napp.timer")
 	t.Log(g.Run("infra-guest log"))
+
+	// A final backup shuts the units down. An unfence also starts those that stopped with them.
+	g.Run("systemctl start later.service; mkdir -p /root/state")
+	require.Positive(t, g.Backup(transfer.BackupOptions{Paths: []string{"/root/state"}, Fence: true}).Size)
+	g.Do((*transfer.Session).Unfence)
+	g.Expect(active, "app.service\nlater.service\nsystemd-journald.service\napp.socket\napp.timer")
 
 	// A process that is left from the initramfs shares systemd's group, which a fence freezes.
 	g.Run("systemctl freeze app.service; sleep infinity >/dev/null 2>&1 & echo $! >/sys/fs/cgroup/init.scope/cgroup.procs")

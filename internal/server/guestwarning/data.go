@@ -42,7 +42,7 @@ func unsaved(c *socialweb.ComputeContract) string {
 // hookDuty returns a clause that says what a hook must do so that a move loses no write.
 func hookDuty(c *socialweb.ComputeContract) string {
 	if c.Status.Data == nil || !c.Status.Data.HasHook {
-		return "; services are not shut down, so data that is only in memory is lost unless /etc/infra/before-backup saves it"
+		return "; only the systemd units that data.prepare has started are shut down, so other programs lose what they keep only in memory"
 	}
 	return "; if /etc/infra/before-backup writes a dump, it must first stop the writers when INFRA_BACKUP is final, or later writes are lost"
 }

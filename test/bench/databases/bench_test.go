@@ -74,7 +74,9 @@ func (db database) rows(b *testing.B) []measure.Row {
 		require.Positive(b, result.Pause)
 		b.Logf("%d commits during a backup of %s, with a pause of %s", busy.number(db.commits)-committed, measure.Round(time.Since(begin)), measure.Round(result.Pause))
 
-		_, err := restored.session().Restore(b.Context(), r, transfer.RestoreOptions{Tree: result.Tree, Paths: result.Paths})
+		session := restored.session()
+		_, err := session.Restore(b.Context(), r, transfer.RestoreOptions{Tree: result.Tree, Paths: result.Paths})
+		_ = session.Close() // the restore has its own result
 		require.NoError(b, err)
 		read := restored.number(fmt.Sprintf(`for pass in warm measured; do
 			t=$(date +%%s%%N); find . -type f -newermt @%d -exec cat {} + >/dev/null; done; echo $(($(date +%%s%%N) - t))`, begin.Unix()))

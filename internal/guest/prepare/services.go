@@ -1,0 +1,84 @@
+package prepare
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+const (
+	// activeFile lists the units that were active before StopServices. They include the units that systemd
+	// stops because they depend on a stopped one. A reboot removes the file, and starts the enabled units.
+	activeFile = guest.RunDir + "/active-units"
+	// changeTimeout is longer than the time after which systemd, by default, kills a unit that does not stop.
+	changeTimeout = 2 * time.Minute
+)
+
+// StopServices shuts down the units that the script has started, so that they save what they keep in memory.
+func StopServices(ctx context.Context) error {
+	r, err := readRecord()
+	if err != nil || !r.Released || len(r.Units) == 0 {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	now, err := readUnits(ctx, capture)
+	if err != nil {
+		return err
+	}
+	earlier, _ := os.ReadFile(activeFile) // the file remains if StartServices has failed
+	active := append(strings.Fields(string(earlier)), now.active...)
+	slices.Sort(active)
+	if err := atomicfile.Write(activeFile, []byte(strings.Join(slices.Compact(active), "\n")), 0o600); err != nil {
+		return err
+	}
+	return systemctl(ctx, "stop", slices.DeleteFunc(r.Units, func(name string) bool { return !slices.Contains(now.active, name) }))
+}
+
+// StartServices starts the units that StopServices has stopped.
+func StartServices(ctx context.Context) error {
+	active, err := os.ReadFile(activeFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	now, err := readUnits(ctx, capture)
+	if err != nil {
+		return err
+	}
+	stopped := slices.DeleteFunc(strings.Fields(string(active)), func(name string) bool { return slices.Contains(now.active, name) })
+	if err := systemctl(ctx, "start", stopped); err != nil {
+		return err
+	}
+	return os.Remove(activeFile)
+}
+
+func systemctl(ctx context.Context, verb string, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	output, err := exec.CommandContext(ctx, "systemctl", append([]string{verb, "--"}, names...)...).CombinedOutput() //nolint:gosec // systemd has listed the names
+	if err != nil {
+		return fmt.Errorf("systemctl %s failed: %w: %s", verb, err, printable.Truncate(printable.Line(string(output)), maxLastLine))
+	}
+	return nil
+}
+
+// capture is like process.Table.Capture, for a process that has no table.
+func capture(ctx context.Context, name string, args ...string) ([]byte, error) {
+	return exec.CommandContext(ctx, name, args...).Output() //nolint:gosec // the callers run only systemctl
+}
