@@ -71,7 +71,7 @@ func systemctl(ctx context.Context, verb string, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	output, err := exec.CommandContext(ctx, "systemctl", append([]string{verb, "--"}, names...)...).CombinedOutput() //nolint:gosec // systemd has listed the names
+	output, err := exec.CommandContext(ctx, "systemctl", append([]string{verb, "--"}, servicesLast(names)...)...).CombinedOutput() //nolint:gosec // systemd has listed the names
 	if err != nil {
 		return fmt.Errorf("systemctl %s failed: %w: %s", verb, err, printable.Truncate(printable.Line(string(output)), maxLastLine))
 	}

@@ -175,8 +175,26 @@ func changeUnits(ctx context.Context, s *setup.Setup, verb string, names []strin
 	if len(names) == 0 {
 		return nil
 	}
+	names = servicesLast(names)
 	fmt.Fprintf(s.Log, "infra-guest: systemctl %s %s\n", verb, strings.Join(names, " "))
 	return s.Run(ctx, "systemctl "+verb, append([]string{"systemctl", verb, "--"}, names...)...)
+}
+
+// servicesLast orders units for systemctl, which submits one job at a time. A socket cannot start after its
+// service, and a timer or a socket would start a stopped service again.
+func servicesLast(names []string) []string {
+	var sockets, triggers, services []string
+	for _, name := range names {
+		switch filepath.Ext(name) {
+		case ".socket":
+			sockets = append(sockets, name)
+		case ".service":
+			services = append(services, name)
+		default:
+			triggers = append(triggers, name)
+		}
+	}
+	return slices.Concat(sockets, triggers, services)
 }
 
 // shuttingDown reports whether systemd is shutting the guest down.
