@@ -88,7 +88,7 @@ func readScript(flag, name, expected string) (string, error) {
 		return "", fmt.Errorf("%s: %w: specify a readable file", flag, err)
 	}
 	if !utf8.Valid(data) {
-		return "", fmt.Errorf("%s %q is not UTF-8 text: specify %s", flag, name, expected)
+		return "", fmt.Errorf("%s %q is not UTF-8 text: specify %s, saved as UTF-8", flag, name, expected)
 	}
 	return string(data), nil
 }
