@@ -48,7 +48,7 @@ func testJupyterLab(e env) {
 	page.See("403")
 	page.Open(e.expose("--as-localhost").String() + "lab/tree/product.ipynb?token=sesame")
 	page.See("1234 * 5678")
-	page.Wait(`document.querySelector('.jp-Notebook-ExecutionIndicator[data-status=idle]')`)
+	page.See("Python 3 (ipykernel) | Idle") // Before the kernel is attached, a run only opens a dialog.
 	page.Activate()
 	testbrowser.Eval[bool](page, `document.querySelector('.jp-Notebook .cm-content').focus(); true`)
 	page.Ctrl(testbrowser.Enter)
