@@ -182,7 +182,7 @@ func (d *Deployment) DefaultHost() (string, error) {
 }
 
 // EditRoutes passes the current routes to the function edit. That function changes the routes in the
-// spec of one deployment, and returns the deployment. EditRoutes saves the change, and starts again
+// spec of one deployment, and returns the deployment or nil. EditRoutes saves the change, and starts again
 // after a conflict.
 func (c *Client) EditRoutes(ctx context.Context, edit func(*RouteTable) (*Deployment, error)) error {
 	return retry.RetryOnConflict(routeBackoff, func() error {
@@ -191,7 +191,7 @@ func (c *Client) EditRoutes(ctx context.Context, edit func(*RouteTable) (*Deploy
 			return err
 		}
 		d, err := edit(t)
-		if err != nil {
+		if err != nil || d == nil {
 			return err
 		}
 		patch, err := json.Marshal(map[string]any{
@@ -204,6 +204,27 @@ func (c *Client) EditRoutes(ctx context.Context, edit func(*RouteTable) (*Deploy
 		return c.API.RESTClient().Patch(types.MergePatchType).Resource(d.Kind.resource).Name(d.Name).
 			Param("fieldManager", "kubectl-infra").Param("fieldValidation", metav1.FieldValidationStrict).Body(patch).Do(ctx).Error()
 	})
+}
+
+// RevokeLink removes a link from every route of a host, and reports whether it has found one. The route of a copied
+// manifest has the same links, which would work again when that route gains the host.
+func (c *Client) RevokeLink(ctx context.Context, host, name string) (found bool, err error) {
+	for ; ; found = true {
+		remains := false
+		err := c.EditRoutes(ctx, func(t *RouteTable) (*Deployment, error) {
+			for _, r := range t.Routes {
+				i := slices.IndexFunc(r.Links, func(l v1alpha1.RouteLink) bool { return l.Name == name })
+				if r.Host == host && i >= 0 {
+					r.Links, remains = slices.Delete(r.Links, i, i+1), true
+					return r.Store(), nil
+				}
+			}
+			return nil, nil
+		})
+		if err != nil || !remains {
+			return found, err
+		}
+	}
 }
 
 // AwaitFirstStatus briefly waits for the first status of a new deployment, which names the gateway.

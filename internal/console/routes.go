@@ -107,7 +107,7 @@ func (s *Server) actOnRoute(ctx context.Context, g *guest, a Action, fields map[
 	case "unexpose":
 		result.Message, err = "The route was removed.", s.unexpose(ctx, g, a.Value)
 	case "revoke":
-		result.Message, err = "The link was revoked.", s.revoke(ctx, g, a.Value)
+		result.Message, err = "The link was revoked.", s.revoke(ctx, a.Value)
 	}
 	return result, afterWrite(err)
 }
@@ -195,17 +195,13 @@ func (s *Server) unexpose(ctx context.Context, g *guest, host string) error {
 	})
 }
 
-func (s *Server) revoke(ctx context.Context, g *guest, value string) error {
+func (s *Server) revoke(ctx context.Context, value string) error {
 	host, name, _ := strings.Cut(value, "/")
-	return s.editRoute(ctx, g, host, func(_ *client.RouteTable, r *client.Route) error {
-		i := slices.IndexFunc(r.Links, func(l v1alpha1.RouteLink) bool { return l.Name == name })
-		if i < 0 {
-			return fmt.Errorf("%s has no link %.100q: check the list of share links", host, name)
-		}
-		r.Links = slices.Delete(r.Links, i, i+1)
-		r.Store()
-		return nil
-	})
+	found, err := s.opts.Client.RevokeLink(ctx, host, name)
+	if err == nil && !found {
+		return fmt.Errorf("%.253s has no link %.100q: check the list of share links", host, name)
+	}
+	return err
 }
 
 // addLink adds a link to a private route. The URL contains the link's token.

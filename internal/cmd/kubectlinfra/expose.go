@@ -64,7 +64,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().StringVar(&o.host, "host", "", "The DNS name. On a development server, it defaults to NAME.localhost.")
 	cmd.Flags().BoolVar(&o.public, "public", false, "Admit everyone. To make a public route private again, specify --public=false.")
 	cmd.Flags().BoolVar(&o.asLocalhost, "as-localhost", false,
-		"Present the requests of a private route as if they were for localhost. Use it if the service answers 403, as JupyterLab and Vite do.")
+		"Present the requests of a private route as if they were for localhost. Use it if the service answers 403, as JupyterLab and Vite do. To undo it, pass --as-localhost=false.")
 	cmd.Flags().BoolVar(&o.remove, "remove", false, "Remove the route and its links.")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "", "Output format of the list. One of: (json, yaml).")
 	completeFlag(cmd, "host", f.completeRoutes(func(r client.Route, _ []string) []string { return []string{r.Host} }))
@@ -196,6 +196,7 @@ func (o *exposeOptions) expose(ctx context.Context, c *client.Client) error {
 
 func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client) error {
 	var r client.Route
+	var others []client.Route
 	err := c.EditRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
 		_, routes, err := o.selected(ctx, t)
 		switch {
@@ -207,10 +208,14 @@ func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client) error
 			return nil, fmt.Errorf("%d routes match: specify both the guest and --host, as `kubectl infra expose` lists them", len(routes))
 		}
 		r = routes[0]
+		others = slices.DeleteFunc(t.Routes, func(other client.Route) bool { return other.Host != r.Host || other.Deployment == r.Deployment })
 		spec := r.Deployment.Spec
 		spec.Routes = slices.DeleteFunc(spec.Routes, func(other v1alpha1.Route) bool { return other.Host == r.Host })
 		return r.Deployment, nil
 	})
+	if err == nil && len(others) > 0 {
+		fmt.Fprintf(o.Err, "Warning: %s now leads to %s, with the links of that route; to list them, run: kubectl infra share %[1]s --list\n", r.Host, others[0].Guest)
+	}
 	if err == nil {
 		_, err = fmt.Fprintf(o.Out, "%s route/%s removed\n", r.Deployment.Target, r.Host)
 	}

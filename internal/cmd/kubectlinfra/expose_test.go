@@ -174,6 +174,13 @@ func testShare(t *testing.T, p plugin) {
 	names := regexp.MustCompile(`wiki.example +(\w+)`).FindAllString(p.run(t, "share"), -1)
 	require.Len(t, names, 15)
 	require.NotContains(t, strings.Join(names, " "), "alice")
+
+	// A copied manifest must not keep a revoked link.
+	p.behindGateway(t, "wiki-copy", "https://*", "front")
+	p.change(t, "wiki-copy", func(o *v1alpha1.Infra) { o.Spec.Routes = p.get(t, "wiki").Spec.Routes })
+	p.run(t, "share", host, "--revoke", "bob")
+	require.Contains(t, p.do(t.Context(), "expose", "wiki", "--host", host, "--remove").err, "now leads to wiki-copy")
+	require.NotContains(t, p.run(t, "share", host, "--list"), "bob")
 }
 
 func testCloneHasNoRoutes(t *testing.T, p plugin) {

@@ -121,23 +121,18 @@ func (o *shareOptions) share(ctx context.Context, c *client.Client) error {
 }
 
 func (o *shareOptions) revokeLink(ctx context.Context, c *client.Client) error {
-	var r client.Route
-	err := c.EditRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
-		routes, err := o.routes(t)
-		if err != nil {
-			return nil, err
-		}
-		for _, r = range routes {
-			if i := slices.IndexFunc(r.Links, func(l v1alpha1.RouteLink) bool { return l.Name == o.revoke }); i >= 0 {
-				r.Links = slices.Delete(r.Links, i, i+1)
-				return r.Store(), nil
-			}
-		}
-		return nil, fmt.Errorf("%s has no link %q: to list the links, run kubectl infra share %[1]s --list", o.host, o.revoke)
-	})
+	t, err := c.Routes(ctx)
 	if err != nil {
 		return err
 	}
+	routes, err := o.routes(t)
+	if err != nil {
+		return err
+	}
+	if found, err := c.RevokeLink(ctx, o.host, o.revoke); err != nil || !found {
+		return cmp.Or(err, fmt.Errorf("%s has no link %q: to list the links, run kubectl infra share %[1]s --list", o.host, o.revoke))
+	}
+	r := routes[0]
 	if r.Access == v1alpha1.RoutePublic {
 		fmt.Fprintf(o.Err, "Warning: %s is public, so anyone can still open it\n", r.Host)
 	}
