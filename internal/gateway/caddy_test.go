@@ -101,13 +101,13 @@ func TestSameAsCaddyAlone(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		direct, routed := alone.Transport(t, http2), both.Transport(t, http2)
 		for seed := range *seeds {
-			want := sendRandom(t, direct, seed, received)
+			want := sendRandom(t, direct, seed, http2, received)
 			for _, d := range differences {
 				before := fmt.Sprint(want)
 				d.apply(&want)
 				observed[d.text] = observed[d.text] || fmt.Sprint(want) != before
 			}
-			require.Equal(t, want, sendRandom(t, routed, seed, received), "seed %d, HTTP/2 %t: %s, status %d", seed, http2, want.Method, want.Status)
+			require.Equal(t, want, sendRandom(t, routed, seed, http2, received), "seed %d, HTTP/2 %t: %s, status %d", seed, http2, want.Method, want.Status)
 		}
 	}
 	manual, err := os.ReadFile("../../docs/names.md")
@@ -148,7 +148,7 @@ func digest(body io.Reader) string {
 	return fmt.Sprintf("%d bytes, hash %x, error %v", n, hash.Sum(nil), err)
 }
 
-func randomRequest(seed uint64) *http.Request {
+func randomRequest(seed uint64, http2 bool) *http.Request {
 	r := rand.New(rand.NewPCG(seed, 1))
 	method := pick(r, "GET", "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "PROPFIND", "query")
 	request, _ := http.NewRequest(method, "https://"+pick(r, host, "www.example.net"), http.NoBody)
@@ -170,6 +170,11 @@ func randomRequest(seed uint64) *http.Request {
 	if method != http.MethodHead && pick(r, true, false) {
 		body := someBytes(r)
 		request.Body, request.ContentLength = io.NopCloser(bytes.NewReader(body)), pick(r, -1, int64(len(body)))
+		// Over HTTP/1.1, Caddy closes a request's body when the response starts. If its last read of a body with a
+		// length comes later, it drops its upstream connection. The requests over HTTP/2 bring such bodies to the gateway.
+		if !http2 {
+			request.ContentLength = -1
+		}
 		if request.ContentLength < 0 {
 			request.Trailer = pick(r, nil, http.Header{"Sum": {"abc"}})
 		}
@@ -177,13 +182,13 @@ func randomRequest(seed uint64) *http.Request {
 	return request
 }
 
-func sendRandom(t *testing.T, via http.RoundTripper, seed uint64, received chan exchange) exchange {
+func sendRandom(t *testing.T, via http.RoundTripper, seed uint64, http2 bool, received chan exchange) exchange {
 	hints := 0
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
 		hints++
 		return nil
 	}})
-	response, err := via.RoundTrip(randomRequest(seed).WithContext(ctx))
+	response, err := via.RoundTrip(randomRequest(seed, http2).WithContext(ctx))
 	require.NoError(t, err, "seed %d", seed)
 	body := digest(response.Body)
 	require.NoError(t, response.Body.Close())

@@ -48,9 +48,9 @@ func testJupyterLab(e env) {
 	page.See("403")
 	page.Open(e.expose("--as-localhost").String() + "lab/tree/product.ipynb?token=sesame")
 	page.See("1234 * 5678")
-	page.See("Python 3 (ipykernel) | Idle") // Before the kernel is attached, a run only opens a dialog.
 	page.Activate()
 	testbrowser.Eval[bool](page, `document.querySelector('.jp-Notebook .cm-content').focus(); true`)
+	page.See("Python 3 (ipykernel) | Idle") // Before the kernel is attached, a run only opens a dialog.
 	page.Ctrl(testbrowser.Enter)
 	page.See("7006652")
 }
