@@ -6,10 +6,13 @@ const (
 	CapabilityPrepare = "prepare"
 	CapabilityExclude = "exclude"
 	CapabilityPorts   = "ports"
+	CapabilityUpdate  = "update"
 )
 
 // Capabilities returns the capabilities of this release.
-func Capabilities() []string { return []string{CapabilityPrepare, CapabilityExclude, CapabilityPorts} }
+func Capabilities() []string {
+	return []string{CapabilityPrepare, CapabilityExclude, CapabilityPorts, CapabilityUpdate}
+}
 
 // PreparationState is the progress of the script that runs before a guest receives its data.
 type PreparationState string

@@ -36,6 +36,8 @@ type Configuration struct {
 	UserData string `json:"userData,omitempty"`
 	// SSHAuthorizedKeys are authorized_keys lines for root.
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
+	// KeysApprovedAt is set by an update; see [Keys].
+	KeysApprovedAt time.Time `json:"keysApprovedAt,omitzero"`
 	// Secrets maps file names in SecretsDir to their contents.
 	Secrets map[string][]byte `json:"secrets,omitempty"`
 }

@@ -4,6 +4,7 @@ package agent
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"math"
 	"net"
@@ -29,7 +30,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/logfile"
 	"socialweb.computer/infra-apiserver/internal/guest/openssh"
+	"socialweb.computer/infra-apiserver/internal/guest/peer"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
+	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/guest/selinux"
 	"socialweb.computer/infra-apiserver/internal/guest/sshd"
 )
@@ -43,6 +46,8 @@ type Config struct {
 	// the agent uses the system's cloud-init and OpenSSH, if they are installed, and keeps its own
 	// port open in the firewall.
 	System bool
+	// Machine is true in a virtual machine of the qemu provider.
+	Machine bool
 	// Notify sends a message to a provider that cannot read the state directory. It is nil for
 	// other providers.
 	Notify func(guest.HostMessage)
@@ -57,6 +62,7 @@ type Agent struct {
 	processes *process.Table
 	server    *sshd.Server
 	openSSH   *openssh.Server
+	peers     *peer.Network
 	log       klog.Logger
 	setups    sync.WaitGroup
 	booted    atomic.Bool // true once cloud-init's run at boot is known to have finished
@@ -70,6 +76,10 @@ type Agent struct {
 	warmUpKey string            // lets root log in during the warm-up of a pooled guest
 	planned   *time.Timer       // the timer of a scheduled shutdown
 	end       chan ShutdownKind // buffers one shutdown request
+
+	redacted    *redact.Writer // masks the Secrets in output
+	revision    string         // see guest.Settings
+	removedKeys []string       // see removeCopiedKeys
 }
 
 // ShutdownKind is how a guest ended.
@@ -109,6 +119,8 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 		return Stopped, fmt.Errorf("commands: %w", err)
 	}
 	defer commands.Close() //nolint:errcheck // closing only removes a socket in /run
+	a.revision = rand.Text()
+	a.peers = peer.Start(background, peer.Config{HostKey: key, File: filepath.Join(a.State, "connections.json"), Hosts: "/etc/hosts"})
 	if err := a.resume(background); err != nil {
 		return Stopped, err
 	}
@@ -130,7 +142,7 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 		Keys: func(user *account.Account, client net.Addr) []authorized.Line {
 			return a.keys(background, user, client)
 		},
-		HostKey: key, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand, Maintenance: Maintenance,
+		HostKey: key, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand, Maintenance: Maintenance, Peers: a.peers,
 		Delegate: func(ctx context.Context, conn *net.TCPConn) bool {
 			// In maintenance and in a fenced guest, sshd and PAM may lack the file systems and services that they require.
 			return Maintenance() == "" && !freeze.Fenced() && a.usesOpenSSH() && !selinux.Enforcing() && a.openSSH.Serve(ctx, conn)

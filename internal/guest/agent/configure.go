@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 	"socialweb.computer/infra-apiserver/internal/guest/logfile"
 	"socialweb.computer/infra-apiserver/internal/guest/prepare"
+	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
@@ -46,23 +46,13 @@ func (a *Agent) resume(ctx context.Context) error {
 	return err
 }
 
-// secretName matches the keys of a Secret that are valid file names.
-var secretName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]*$`)
-
-const maxSecretName = 253
-
 // validate rejects a configuration that cannot be stored, because its instance ID is missing or a
 // secret name is invalid.
 func validate(c *guest.Configuration) error {
 	if c.InstanceID == "" {
 		return errors.New("instanceId is missing")
 	}
-	for name := range c.Secrets {
-		if len(name) > maxSecretName || !secretName.MatchString(name) {
-			return fmt.Errorf("secret name %q is not a valid file name", name)
-		}
-	}
-	return nil
+	return validateSecrets(c.Secrets)
 }
 
 // configure applies c, unless a configuration with the same instance ID has already been applied.
@@ -121,7 +111,8 @@ func (a *Agent) begin(ctx context.Context, i *instance) error {
 	if err != nil { // a guest with a full disk must still accept logins
 		a.log.Error(err, "Failed to record the start")
 	}
-	a.instance, a.output = i, output
+	redacted := redact.NewWriter(output, i.configuration.Secrets)
+	a.instance, a.output, a.redacted = i, output, redacted
 	a.notifyChange()
 	if a.running != nil {
 		a.running(context.Canceled) // the previous instance's bootcmd may still be running
@@ -138,7 +129,7 @@ func (a *Agent) begin(ctx context.Context, i *instance) error {
 		}
 	}
 	ctx, a.running = context.WithCancelCause(ctx)
-	a.setups.Go(func() { a.setUp(ctx, i, output, restarted) })
+	a.setups.Go(func() { a.setUp(ctx, i, redacted, restarted) })
 	return nil
 }
 

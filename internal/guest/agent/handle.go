@@ -45,6 +45,15 @@ func (a *Agent) handle(ctx context.Context, request control.Request, w io.Writer
 		return nil
 	case control.CancelEnd:
 		return a.cancelShutdown()
+	case control.Update:
+		settings, err := a.update(request.Update)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(w).Encode(settings)
+	case control.Suspend:
+		a.suspend()
+		return nil
 	case control.Abandon:
 		return a.abandon()
 	}

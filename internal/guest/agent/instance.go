@@ -102,13 +102,8 @@ func newInstance(state string, c guest.Configuration, r record) (*instance, erro
 	if err := os.MkdirAll(i.dir, 0o700); err != nil {
 		return nil, err
 	}
-	c.UserData = ""
-	data, err := json.Marshal(c)
-	if err != nil {
-		return nil, err
-	}
 	if err := errors.Join(
-		atomicfile.Write(filepath.Join(i.dir, configurationFile), data, 0o600),
+		i.saveConfiguration(),
 		atomicfile.Write(filepath.Join(i.dir, userDataFile), []byte(i.configuration.UserData), 0o600),
 		i.save(),
 		atomicfile.Write(filepath.Join(state, currentFile), []byte(c.InstanceID), 0o600),
@@ -116,6 +111,16 @@ func newInstance(state string, c guest.Configuration, r record) (*instance, erro
 		return nil, fmt.Errorf("failed to store the configuration: %w", err)
 	}
 	return i, nil
+}
+
+func (i *instance) saveConfiguration() error {
+	c := i.configuration
+	c.UserData = ""
+	data, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(i.dir, configurationFile), data, 0o600)
 }
 
 // save writes the instance's record to the disk.

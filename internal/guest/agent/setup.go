@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -21,11 +20,10 @@ import (
 
 // setUp runs the remaining steps of the instance's user data. It records the result in the status,
 // unless a stop or a reboot interrupts the user data.
-func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restarted bool) {
+func (a *Agent) setUp(ctx context.Context, i *instance, log *redact.Writer, restarted bool) {
 	if !awaitNormalMode(ctx) {
 		return
 	}
-	log := redact.NewWriter(output, i.configuration.Secrets)
 	s := a.newSetup(i, log)
 	a.mu.Lock()
 	journal, finished := i.Journal, i.Status.Finished()
@@ -74,6 +72,7 @@ func (a *Agent) newSetup(i *instance, log io.Writer) *setup.Setup {
 			a.scheduleShutdown(how, p.DelayMinutes)
 		},
 		Save: func(j setup.Journal) error {
+			a.peers.Repair() // the last step may have replaced /etc/hosts
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			i.Journal = j
@@ -109,6 +108,9 @@ func (a *Agent) finish(i *instance, err error) {
 	}
 	if err := i.save(); err != nil {
 		a.log.Error(err, "Failed to store the result")
+	}
+	if err := a.removeCopiedKeys(); err != nil {
+		a.log.Error(err, "Failed to remove SSH keys from the users' files")
 	}
 	if i.CloudInit {
 		if err := cloudinit.RecordResult(i.Status.Phase == guest.Failed); err != nil {
@@ -149,21 +151,4 @@ func (a *Agent) restoreHostname() {
 	if err != nil {
 		a.log.Info("Failed to set the hostname", "err", err)
 	}
-}
-
-// writeSecrets replaces the contents of guest.SecretsDir with one file per secret. Only root can
-// read the files.
-func writeSecrets(secrets map[string][]byte) error {
-	if err := os.RemoveAll(guest.SecretsDir); err != nil || len(secrets) == 0 {
-		return err
-	}
-	if err := os.MkdirAll(guest.SecretsDir, 0o700); err != nil {
-		return err
-	}
-	for name, value := range secrets {
-		if err := os.WriteFile(filepath.Join(guest.SecretsDir, name), value, 0o400); err != nil {
-			return err
-		}
-	}
-	return nil
 }

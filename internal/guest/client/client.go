@@ -175,6 +175,11 @@ func (c *Client) NewSession() (*ssh.Session, error) {
 	return session, nil
 }
 
+// OpenChannel opens an SSH channel. Closing the client interrupts the call.
+func (c *Client) OpenChannel(kind string, data []byte) (ssh.Channel, <-chan *ssh.Request, error) {
+	return c.ssh.OpenChannel(kind, data)
+}
+
 // Done returns a channel that is closed when the connection has ended.
 func (c *Client) Done() <-chan struct{} { return c.ended }
 

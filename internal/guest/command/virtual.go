@@ -58,7 +58,7 @@ func runMachine(config agent.Config, console string) error {
 		}
 		config.Notify = func(w guest.HostMessage) { sendToHost(line, w) }
 		metaData := make(chan string, 1)
-		config.MetaData = metaData
+		config.MetaData, config.Machine = metaData, true
 		go readHost(line, metaData, func() {
 			stopRequested.Store(true)
 			stop()

@@ -29,6 +29,7 @@ var ErrRefused = errors.New("refused")
 type Request struct {
 	Command       string               `json:"command"` // one of the command constants
 	Configuration *guest.Configuration `json:"configuration,omitempty"`
+	Update        *guest.Update        `json:"update,omitempty"`
 	Wait          bool                 `json:"wait,omitempty"`   // for Status and Log: block until the user data has finished
 	Reboot        bool                 `json:"reboot,omitempty"` // for End: reboot instead of powering off
 	Minutes       int                  `json:"minutes,omitempty"`
@@ -45,6 +46,8 @@ const (
 	Acknowledge = "acknowledge"
 	End         = "end"
 	CancelEnd   = "cancel-end"
+	Update      = "update"
+	Suspend     = "suspend" // the guest has been fenced
 	Abandon     = "abandon" // the user data's processes are about to be killed
 )
 

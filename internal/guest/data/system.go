@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"io"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -55,7 +57,15 @@ func (thisGuest) Pause(ctx context.Context, limit time.Duration) (func() error, 
 }
 
 func (thisGuest) Fence(ctx context.Context, paths []string) (string, error) {
-	return freeze.Fence(ctx, paths)
+	id, err := freeze.Fence(ctx, paths)
+	if !freeze.Fenced() {
+		return id, err
+	}
+	suspended := control.Call(control.Socket, control.Request{Command: control.Suspend}, io.Discard)
+	if errors.Is(suspended, control.ErrRefused) { // an agent of an earlier release has no connections
+		return id, err
+	}
+	return id, errors.Join(err, suspended)
 }
 
 func (thisGuest) StopServices(ctx context.Context) error      { return prepare.StopServices(ctx) }

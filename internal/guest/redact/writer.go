@@ -26,14 +26,23 @@ type Writer struct {
 // NewWriter returns a Writer that masks the secrets and writes the result to w.
 func NewWriter(w io.Writer, secrets map[string][]byte) *Writer {
 	r := &Writer{to: w}
+	r.Add(secrets)
+	return r
+}
+
+// Add masks further secrets.
+func (w *Writer) Add(secrets map[string][]byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	for _, secret := range secrets {
 		for line := range bytes.Lines(secret) {
 			if line = bytes.TrimSpace(line); len(line) >= shortest {
-				r.lines = append(r.lines, line)
+				w.lines = append(w.lines, line)
 			}
 		}
 	}
-	return r
+	slices.SortFunc(w.lines, bytes.Compare)
+	w.lines = slices.CompactFunc(w.lines, bytes.Equal)
 }
 
 // Write implements io.Writer.

@@ -35,6 +35,11 @@ type Config struct {
 	Delegate func(ctx context.Context, conn *net.TCPConn) bool
 	// Maintenance, if set, returns the mode that the server reports in its identification and at each login.
 	Maintenance func() guest.Maintenance
+	// Peers, if set, serves the logins of guest.PeerUser, which can use nothing else of this server.
+	Peers interface {
+		Admits(key ssh.PublicKey) bool
+		Serve(key ssh.PublicKey, conn ssh.Conn, channels <-chan ssh.NewChannel)
+	}
 }
 
 // graceTime is how long a client may take to log in, and maxPendingLogins is how many clients may
@@ -76,7 +81,16 @@ func New(config Config) *Server {
 // permissionsKey is the key of a login's authorized.Permissions in ssh.Permissions.ExtraData.
 type permissionsKey struct{}
 
+// peerKey is the key of a peer's ssh.PublicKey in ssh.Permissions.ExtraData.
+type peerKey struct{}
+
 func (s *Server) admit(conn ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
+	if conn.User() == guest.PeerUser {
+		if s.Peers == nil || !s.Peers.Admits(key) {
+			return nil, authorized.ErrRefused
+		}
+		return &ssh.Permissions{ExtraData: map[any]any{peerKey{}: key}}, nil
+	}
 	user, err := account.Lookup(conn.User())
 	if err != nil {
 		return nil, err
@@ -172,6 +186,11 @@ func (s *Server) serve(ctx context.Context, raw net.Conn) {
 	}
 	_ = raw.SetDeadline(time.Time{})
 	defer conn.Close() //nolint:errcheck // all replies have been sent
+	if key, ok := conn.Permissions.ExtraData[peerKey{}].(ssh.PublicKey); ok {
+		s.serving.Go(func() { ssh.DiscardRequests(requests) })
+		s.Peers.Serve(key, conn, channels)
+		return
+	}
 	user, err := account.Lookup(conn.User())
 	if err != nil {
 		log.Error(err, "Failed to look up the authenticated user")
