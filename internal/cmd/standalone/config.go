@@ -55,6 +55,7 @@ type Offer struct {
 	KeepEndedSeconds       *int32                   `json:"keepEndedSeconds,omitempty"`
 	Address                string                   `json:"address,omitempty"`
 	Ports                  string                   `json:"ports,omitempty"`
+	SharedPorts            string                   `json:"sharedPorts,omitempty"`
 	Reach                  []string                 `json:"reach,omitempty"`
 	Deny                   []string                 `json:"deny,omitempty"`
 	NestedVirtualization   bool                     `json:"nestedVirtualization,omitempty"`

@@ -243,6 +243,11 @@ func (c *Config) newProvider(config qemu.Config) (*supervisor.Provider, error) {
 		return nil, err
 	}
 	config.Ports = [2]int{first, last + 1}
+	if o.SharedPorts != "" {
+		if config.SharedPorts[0], config.SharedPorts[1], err = parsePorts(o.SharedPorts); err != nil {
+			return nil, err
+		}
+	}
 	if config.Agent, err = supervisor.FindAgent(""); err != nil {
 		return nil, err
 	}

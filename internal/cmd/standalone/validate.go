@@ -108,6 +108,8 @@ func (c *Config) validateOffer(p *problems) {
 	}
 	_, _, err := parsePorts(o.Ports)
 	p.check("offer.ports", err)
+	_, _, err = parsePorts(o.SharedPorts)
+	p.check("offer.sharedPorts", err)
 	_, err = qemu.ParseReach(o.Reach)
 	p.check("offer.reach", err)
 	_, err = qemu.ParseDeny(o.Deny)

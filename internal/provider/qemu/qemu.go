@@ -54,6 +54,8 @@ type Config struct {
 	// belong to a router or a relay. A guest that connects to this address can reach only the
 	// published ports of guests. Advertised may be empty.
 	Advertised string
+	// SharedPorts is the inclusive range of TCP ports at Advertised that lead to the guests of any host. It is optional.
+	SharedPorts [2]int
 	// PublicAddress is an optional function that returns the host's address on the internet. Guests
 	// cannot connect to that address. The function returns the zero value while the address is
 	// unknown, and it must not block.

@@ -27,6 +27,8 @@ type Denied struct {
 	// assigned to any of the host's interfaces.
 	Advertised []netip.Addr `json:"advertised,omitempty"`
 	Public     netip.Addr   `json:"public,omitzero"`
+	// SharedPorts is an exception: the inclusive range of TCP ports at Advertised that lead to the guests of any host.
+	SharedPorts [2]int `json:"sharedPorts,omitzero"`
 }
 
 // leadsToHost reports whether an address belongs to the host's router or relay.

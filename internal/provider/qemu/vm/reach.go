@@ -92,10 +92,16 @@ func (p *policy) route(protocol string, to netip.AddrPort) (netip.AddrPort, bool
 		return to, false
 	case slices.ContainsFunc(p.reach, contains):
 		return to, true
-	case denied.leadsToHost(a) && (protocol != "tcp" || !slices.Contains(denied.Advertised, a) || !p.isPublished(to.Port())):
+	case denied.leadsToHost(a) && (protocol != "tcp" || !p.leadsToGuest(denied, to)):
 		return to, false
 	}
 	return to, publicaddr.Is(a) && !slices.Contains(p.blocked, to.Port()) && !p.own(a)
+}
+
+// leadsToGuest reports whether the host's router or relay forwards a TCP destination to a guest.
+func (p *policy) leadsToGuest(d *Denied, to netip.AddrPort) bool {
+	shared := int(to.Port()) >= max(d.SharedPorts[0], 1) && int(to.Port()) <= d.SharedPorts[1]
+	return slices.Contains(d.Advertised, to.Addr()) && (shared || p.isPublished(to.Port()))
 }
 
 // toGuest reports whether the destination is a guest's published port, and returns the address to

@@ -71,3 +71,15 @@ func TestTheHostKnowsItsAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedPortsOfARelay(t *testing.T) {
+	denied := &Denied{Advertised: []netip.Addr{netip.MustParseAddr("6.6.6.6")}, Public: netip.MustParseAddr("7.7.7.7"), SharedPorts: [2]int{20000, 29999}}
+	p := &policy{denied: func() *Denied { return denied }, own: func(netip.Addr) bool { return false }}
+	for to, want := range map[string]bool{"6.6.6.6:20000": true, "6.6.6.6:29999": true, "6.6.6.6:30000": false, "6.6.6.6:22": false, "7.7.7.7:20000": false} {
+		_, tcp := p.route("tcp", netip.MustParseAddrPort(to))
+		_, udp := p.route("udp", netip.MustParseAddrPort(to))
+		if tcp != want || udp {
+			t.Errorf("%s: TCP is allowed: %t, want %t; UDP is allowed: %t", to, tcp, want, udp)
+		}
+	}
+}
