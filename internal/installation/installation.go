@@ -21,6 +21,7 @@ import (
 	"net"
 	"path/filepath"
 
+	"socialweb.computer/infra-apiserver/internal/installation/secretfiles"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
 
@@ -50,6 +51,7 @@ type Installation struct {
 	lock     *Lock
 	listener net.Listener
 	etcd     *Etcd // nil with a database
+	secrets  *secretfiles.Store
 }
 
 // Open locks the data directory and opens the port. A port conflict is the most likely problem, so

@@ -10,7 +10,6 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
-	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	infraserver "socialweb.computer/infra-apiserver/pkg/apiserver"
 )
@@ -128,7 +127,7 @@ func (in *Installation) startControllers(ctx context.Context, running *runGroup,
 	}
 	config := c.Controllers
 	config.Server, config.Workspaces = server, true
-	config.Secrets = requester.DirectorySecrets(filepath.Join(in.config.DataDir, "secrets"))
+	config.Secrets = in.secrets
 	if config.Requester != nil {
 		config.Backups.Dir = in.backupDir(ctx)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"path/filepath"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -21,6 +22,7 @@ import (
 	"k8s.io/apiserver/pkg/server/dynamiccertificates"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/installation/secretfiles"
 	infraserver "socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
@@ -73,8 +75,8 @@ func (in *Installation) newServer(pki PKI, components *Components) (*infraserver
 		return nil, err
 	}
 	s.GenericAPIServer.ShutdownTimeout = drainTimeout
-	serveCoreGroup(s.GenericAPIServer)
-	return s, nil
+	in.secrets = &secretfiles.Store{Dir: filepath.Join(in.config.DataDir, "secrets")}
+	return s, serveCoreGroup(s.GenericAPIServer, in.secrets)
 }
 
 // authenticateBy configures the server to accept client certificates from the installation's CA. It

@@ -161,6 +161,16 @@ func (l *locations) read(ctx context.Context, workspace string, ref v1alpha1.Sec
 	return settings{value(keyPassword), value(keyURL), value(keyAccessKeyID), value(keySecretAccessKey), value(keyRegion), value(keyCA), false}, nil
 }
 
+// PasswordIn returns the password in a Secret's data, or nil if the Secret cannot describe a backup storage.
+func PasswordIn(data map[string][]byte) []byte {
+	for key := range data {
+		if !slices.Contains(secretKeys, key) {
+			return nil
+		}
+	}
+	return data[keyPassword]
+}
+
 func (l *locations) bucket(s settings) (storage.Backend, error) {
 	s.password = ""
 	if found, ok := l.buckets.Get(s); ok {

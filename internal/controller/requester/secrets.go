@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -72,13 +73,16 @@ func (d DirectorySecrets) Secret(_ context.Context, _ string, ref v1alpha1.Secre
 	}
 	files, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: there is no directory %s; create it with one file for each key", ErrNoSecret, dir)
+		return nil, fmt.Errorf("%w: there is no directory %s; create it with one file for each key, or with kubectl create secret", ErrNoSecret, dir)
 	}
 	if err != nil {
 		return nil, err
 	}
 	data := map[string][]byte{}
 	for _, f := range files {
+		if strings.HasPrefix(f.Name(), ".") { // a temporary file of an editor or of the server
+			continue
+		}
 		if data[f.Name()], err = os.ReadFile(filepath.Join(dir, f.Name())); err != nil {
 			return nil, err
 		}
