@@ -4,9 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -15,11 +18,13 @@ type Agreement struct {
 	DeclaredGuest
 	// Declared is the contract as the spec declares it.
 	Declared *v1alpha1.Contract
-	// Secret and Backup are the contract's entries in spec.secrets and spec.backups. One of them may be nil.
+	// Secret and Backup are the contract's entries in spec.secrets and spec.backups. They may be nil.
 	Secret *v1alpha1.ContractSecret
 	Backup *v1alpha1.ContractBackup
 	// ApprovedData is the data with which the contract's guest is backed up. It is nil if it is unknown.
 	ApprovedData *v1alpha1.ContractData
+	// Connections lists the connections from and to the contract.
+	Connections []v1alpha1.Connection
 }
 
 // Agreement returns what the user can approve for a contract. The receiver must be the client that
@@ -30,11 +35,12 @@ func (c *Client) Agreement(ctx context.Context, g DeclaredGuest) (*Agreement, er
 	if secret := first(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == g.Contract }); secret.Contract != "" {
 		a.Secret = &secret
 	}
+	a.Connections = slices.DeleteFunc(slices.Clone(d.Spec.Connections), func(c v1alpha1.Connection) bool { return c.From != g.Contract && c.To != g.Contract })
 	switch {
 	case a.Declared == nil:
 		return nil, NoSuchContract(d, fmt.Sprintf("%q", g.Contract))
-	case a.Secret == nil && a.Backup == nil:
-		return nil, fmt.Errorf("%s has no Secret and no entry in spec.backups, so there is nothing to approve", g)
+	case a.Secret == nil && a.Backup == nil && len(a.Connections)+len(a.Declared.SSHAuthorizedKeys) == 0:
+		return nil, fmt.Errorf("%s has no Secret, backups, connections or SSH keys, so there is nothing to approve", g)
 	case a.Backup == nil:
 		return a, nil
 	}
@@ -45,10 +51,27 @@ func (c *Client) Agreement(ctx context.Context, g DeclaredGuest) (*Agreement, er
 	return a, err
 }
 
-// Agree approves the recipients of a contract's Secret and backups. It fails if the deployment has
-// changed since the Agreement was read.
+// approval returns the entry of spec.approvals that approves the contract's keys and its existing guests.
+func (a *Agreement) approval() v1alpha1.ContractApproval {
+	d := a.Deployment
+	before := compute.Approval(d.Spec, a.Contract)
+	next := v1alpha1.ContractApproval{Contract: a.Contract, Recipient: a.Declared.Recipient(), SSHKeys: map[string]metav1.MicroTime{}}
+	for _, line := range a.Declared.SSHAuthorizedKeys { // The server replaces any later time with its own.
+		digest := compute.KeyDigest(line)
+		next.SSHKeys[digest] = metav1.NewMicroTime(before.SSHKeys[digest].Add(time.Second))
+	}
+	for _, r := range slices.Concat(d.Status.Requests, d.Status.Replacements) {
+		if r.Contract == a.Contract && r.UID != "" && !r.Superseded {
+			next.ConnectedGuests, next.SecretGuests = append(next.ConnectedGuests, r.UID), append(next.SecretGuests, r.UID)
+		}
+	}
+	return next
+}
+
+// Agree approves a contract's SSH keys, and the recipients of its Secret, backups and connections. It fails if the
+// deployment has changed since the Agreement was read.
 func (c *Client) Agree(ctx context.Context, a *Agreement) error {
-	spec := map[string][]map[string]string{}
+	spec := map[string]any{"approvals": []v1alpha1.ContractApproval{a.approval()}}
 	if a.Secret != nil {
 		spec["secrets"] = []map[string]string{{"contract": a.Contract, "recipient": a.Declared.Recipient()}}
 	}

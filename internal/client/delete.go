@@ -108,7 +108,7 @@ func (c *Client) Delete(ctx context.Context, x *Deletion, serverDryRun bool) err
 }
 
 // removeContracts removes contracts from a deployment, together with their entries in spec.secrets,
-// spec.backups and spec.checks.
+// spec.backups, spec.checks and spec.connections.
 func (c *Client) removeContracts(ctx context.Context, d *Deployment, names, dryRun []string) error {
 	spec := map[string][]any{}
 	for _, name := range names {
@@ -128,6 +128,15 @@ func (c *Client) removeContracts(ctx context.Context, d *Deployment, names, dryR
 	}
 	if len(checks) < len(d.Spec.Checks) {
 		spec["checks"] = checks // The list has no key, so the patch replaces it.
+	}
+	var connections []any
+	for _, connection := range d.Spec.Connections {
+		if !slices.Contains(names, connection.From) && !slices.Contains(names, connection.To) {
+			connections = append(connections, connection)
+		}
+	}
+	if len(connections) < len(d.Spec.Connections) {
+		spec["connections"] = connections
 	}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]string{"resourceVersion": d.Meta.ResourceVersion}, "spec": spec})
 	if err == nil {

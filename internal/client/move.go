@@ -264,7 +264,9 @@ func revertGuest(c *v1alpha1.Contract, old *v1alpha1.PreviousGuest) (fields []st
 	revert(&fields, "image", &c.Image, old.Image)
 	revert(&fields, "ports", &c.Ports, old.Ports)
 	revert(&fields, "vmName", &c.VMName, old.VMName)
-	revert(&fields, "sshAuthorizedKeys", &c.SSHAuthorizedKeys, old.SSHAuthorizedKeys)
+	// An abort never restores a key.
+	kept := slices.DeleteFunc(slices.Clone(old.SSHAuthorizedKeys), func(key string) bool { return !slices.Contains(c.SSHAuthorizedKeys, key) })
+	revert(&fields, "sshAuthorizedKeys", &c.SSHAuthorizedKeys, kept)
 	revert(&fields, "userData", &c.UserData, old.UserData)
 	if c.Data != nil {
 		revert(&fields, "data.prepare", &c.Data.Prepare, old.Prepare)

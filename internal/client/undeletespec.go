@@ -64,6 +64,11 @@ func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpe
 		spec.Secrets = restoreEntries(spec.Secrets, was.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == u.Contract })
 		spec.Backups = restoreEntries(spec.Backups, was.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == u.Contract })
 		spec.Checks = restoreEntries(spec.Checks, was.Checks, func(e v1alpha1.Check) bool { return e.Contract == u.Contract })
+		spec.Approvals = restoreEntries(spec.Approvals, was.Approvals, func(e v1alpha1.ContractApproval) bool { return e.Contract == u.Contract })
+		spec.Connections = restoreEntries(spec.Connections, was.Connections, func(e v1alpha1.Connection) bool {
+			declared := edited.Declared(e.From) != nil && edited.Declared(e.To) != nil
+			return declared && (e.From == u.Contract || e.To == u.Contract)
+		})
 		spec.Routes = restoreEntries(spec.Routes, was.Routes, func(e v1alpha1.Route) bool {
 			return e.Contract == u.Contract && !slices.ContainsFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == e.Host })
 		})

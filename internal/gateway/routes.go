@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
@@ -125,34 +124,7 @@ func (r routes) guestFor(host string) *v1alpha1.ComputeContract {
 	return nil
 }
 
-// serving returns the running guest of a contract, or nil. The new guest of a move serves as soon as it
-// is Active, because status.requests names it only after its user data has run.
+// serving returns the running guest of a contract, or nil.
 func (r routes) serving(d *lifecycle.Deployment, contract string) *v1alpha1.ComputeContract {
-	c := r.tracked(d, d.Status.Requests, contract)
-	if c != nil && c.Spec.DataRole == v1alpha1.DataFenced {
-		if c = r.tracked(d, d.Status.Replacements, contract); c != nil && c.Spec.DataRole != v1alpha1.DataActive {
-			return nil
-		}
-	}
-	if c == nil || c.Spec.DataRole == v1alpha1.DataStandby || c.Spec.Release || c.Spec.PowerState == v1alpha1.PowerStopped ||
-		c.Status.Phase != v1alpha1.ComputeHeld || c.Status.Endpoint == "" || len(c.Status.SSHHostKeys) == 0 ||
-		meta.IsStatusConditionTrue(c.Status.Conditions, v1alpha1.ConditionGuestStopped) {
-		return nil
-	}
-	return c
-}
-
-// tracked returns the ComputeContract of a contract's entry, or nil. A matching name is not enough,
-// because another deployment's ComputeContract can have that name.
-func (r routes) tracked(d *lifecycle.Deployment, entries []v1alpha1.ContractRequest, contract string) *v1alpha1.ComputeContract {
-	i := slices.IndexFunc(entries, func(e v1alpha1.ContractRequest) bool { return e.Contract == contract && !e.Superseded })
-	if i < 0 {
-		return nil
-	}
-	for _, o := range lookup(r.contracts, entries[i].ComputeContract) {
-		if c := o.(*v1alpha1.ComputeContract); entries[i].UID == c.UID || entries[i].UID == "" && d.Owns(c) {
-			return c
-		}
-	}
-	return nil
+	return d.Serving(contract, func(name string) []any { return lookup(r.contracts, name) })
 }

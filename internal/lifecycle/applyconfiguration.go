@@ -59,6 +59,9 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.Compute
 	if a.Baseline != "" {
 		out.WithAnnotations(map[string]string{v1alpha1.AnnotationBaseline: a.Baseline})
 	}
+	if d.connects(a.Contract) {
+		out.WithAnnotations(map[string]string{v1alpha1.AnnotationConnected: "true"})
+	}
 	if s.Data != nil {
 		applyData(spec, s)
 		out.WithAnnotations(map[string]string{v1alpha1.AnnotationCreatedWithData: "true"})

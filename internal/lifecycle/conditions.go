@@ -90,7 +90,12 @@ func (o *Observed) setSecretsAgreed(out *[]metav1.Condition, set func(kind strin
 	if slices.ContainsFunc(results, backups) {
 		what = "Secrets or backups"
 	}
-	withheld := namesOf(results, func(r result) bool { return r.withheld && d.secretWithheld(r.name) || backups(r) })
+	connections := func(r result) bool { return (r.withheld || r.current != nil) && d.connectionsWithheld(r.name) }
+	if slices.ContainsFunc(results, connections) {
+		what += " or connections"
+	}
+	secret := func(r result) bool { return r.withheld && d.secretWithheld(r.name) }
+	withheld := namesOf(results, func(r result) bool { return secret(r) || backups(r) || connections(r) })
 	if withheld == "" {
 		meta.RemoveStatusCondition(out, v1alpha1.ConditionSecretsAgreed)
 		return

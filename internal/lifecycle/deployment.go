@@ -109,6 +109,8 @@ func (d *Deployment) withheldMessage(contract string) string {
 		return messageWithheld
 	case d.backupsWithheld(contract):
 		return messageBackupsWithheld
+	case d.connectionsWithheld(contract):
+		return messageConnectionsWithheld
 	}
 	return ""
 }

@@ -61,6 +61,11 @@ func moveKey(requested string, data *v1alpha1.ContractData, evacuation bool) str
 func (s step) aborted(old *v1alpha1.ComputeContract) bool {
 	c := s.Deployment.contract(s.name)
 	key, requested := old.Annotations[v1alpha1.AnnotationAbortedMove], fingerprint(contractSpec(s.Deployment, c))
+	// An abort does not restore removed keys, which must not start the move again.
+	otherReason := compute.Notice(old) != nil || s.needsRollback(old)
+	if key != "" && !otherReason && updatedInPlace(s.Deployment, c, old) {
+		return true
+	}
 	return key == moveKey(requested, c.Data, true) || key == moveKey(requested, c.Data, compute.Notice(old) != nil)
 }
 

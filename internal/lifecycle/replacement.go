@@ -95,7 +95,11 @@ func (s step) replace(r *result) {
 // stale reports whether the contract has changed in a way that only a new guest can apply.
 func (s step) stale(cc *v1alpha1.ComputeContract) bool {
 	c := s.Deployment.contract(s.name)
-	return c != nil && (!upToDate(s.Deployment, c, cc) || s.needsRollback(cc))
+	if c == nil {
+		return false
+	}
+	current := upToDate(s.Deployment, c, cc) || c.Replace != v1alpha1.ReplaceOnChange && updatedInPlace(s.Deployment, c, cc)
+	return !current || s.needsRollback(cc)
 }
 
 func (s step) replacesOnChange(r *result) bool {
@@ -112,7 +116,7 @@ func (s step) followReplacement(r *result) {
 	}
 	entry.Superseded = entry.Superseded || !r.replaced || s.hasData()
 	if !s.matches(&entry, cc) {
-		if entry.UID != "" || entry.Superseded {
+		if entry.UID != "" || entry.Superseded || s.Deployment.connectionsWithheld(s.name) {
 			return // the replacement was deleted or never created
 		}
 		r.replacementEntry = &entry

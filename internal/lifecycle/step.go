@@ -203,7 +203,8 @@ func (s step) uncreated() result {
 	if s.want == wantReleased || s.entry.Superseded || s.Deployment.unrunnable(s.name) != "" {
 		return s.over(v1alpha1.ContractPhaseReleased)
 	}
-	if s.observer() || s.Deployment.lacksBackups(s.name) || s.Deployment.backupsWithheld(s.name) {
+	unapproved := s.Deployment.backupsWithheld(s.name) || s.Deployment.connectionsWithheld(s.name)
+	if s.observer() || s.Deployment.lacksBackups(s.name) || unapproved {
 		return s.over(v1alpha1.ContractPhaseStaged)
 	}
 	if s.paused {

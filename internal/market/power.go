@@ -11,6 +11,9 @@ import (
 // power requests in awards.
 const FeaturePower = "power"
 
+// FeatureConnections means that the agents of the bidder's new guests support private connections.
+const FeatureConnections = "connections"
+
 // These are the values of stop.cause in a receipt.
 const (
 	StoppedByRequester = "requester"

@@ -29,10 +29,21 @@ func (s Subject) ofContract(cc *v1alpha1.ComputeContract, now time.Time) []Probl
 	case cc.Spec.PowerState == v1alpha1.PowerStopped:
 		return found(data, s.firstMatch(contractRules, conditions, now))
 	case offline != nil:
-		return found(offline)
+		return append(found(offline), s.pendingUpdates(conditions, now)...)
 	}
 	service := cmp.Or(s.firstMatch(serviceRules, conditions, now), s.slowStart(cc, now))
-	return found(service, data, s.firstMatch(contractRules, conditions, now))
+	return append(found(service, data, s.firstMatch(contractRules, conditions, now)), s.pendingUpdates(conditions, now)...)
+}
+
+// pendingUpdates returns the changes that have not reached a guest, with one problem for each reason.
+func (s Subject) pendingUpdates(conditions []metav1.Condition, now time.Time) (problems []Problem) {
+	for _, kind := range []string{v1alpha1.ConditionKeysCurrent, v1alpha1.ConditionConnectionsCurrent, v1alpha1.ConditionSecretCurrent} {
+		p := s.firstMatch(updateRules(kind), conditions, now)
+		if p != nil && !slices.ContainsFunc(problems, func(other Problem) bool { return other.Reason == p.Reason }) {
+			problems = append(problems, *p)
+		}
+	}
+	return problems
 }
 
 // slowStart returns a problem if a guest's checks should have passed by now.

@@ -62,6 +62,12 @@ var verdicts = []struct {
 	{onGuest, "RecordsWritable=True", "", "RecordsWritable"},
 	{onGuest, "RecordsWritable=False", "RateLimited RepoNotWritable RepoUnavailable", ""},
 	{onGuest, "PeersCurrent=False", "PeersNotDelivered", ""},
+	{onGuest, "KeysCurrent=True", "", "Delivered"},
+	{onGuest, "KeysCurrent=Unknown", "", "DeliveryPending"},
+	{onGuest, "KeysCurrent=False", "NotDelivered NotApproved AgentTooOld", ""},
+	{onGuest, "SecretCurrent=False", "NotDelivered NotApproved AgentTooOld SecretMissing", ""},
+	{onGuest, "ConnectionsCurrent=False", "NotDelivered NotApproved AgentTooOld ConnectionFailed", ""},
+	{onGuest, "ConnectionsApproved=True", "", "Approved"},
 	{onGuest, "BackedUp=True", "AgentTooOld", "BackedUp"},
 	{onGuest, "BackedUp=False", "StorageUnavailable RepositoryMissing RepositoryDamaged RepositoryFull WrongPassword Inconsistent Superseded " +
 		"BackupFailed PathMissing LinkOutsidePaths HookFailed Overdue AgentTooOld AReasonOfALaterRelease", "NoBackupYet Fenced FinalBackupFailed"},

@@ -119,6 +119,19 @@ var (
 	pingRules   = []rule{{condition: ConditionPingFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}
 )
 
+// updateRules returns the rules for one condition of the delivery controller.
+func updateRules(condition string) []rule {
+	return []rule{
+		{condition: condition, reason: v1alpha1.ReasonNotApproved, severity: Warning,
+			remedy: "Review the contract and its hosts, and approve it", command: "agree NAME"},
+		{condition: condition, reason: v1alpha1.ReasonAgentTooOld, severity: Critical, remedy: "Ask the host to upgrade, and then restart the guest", command: "restart NAME"},
+		{condition: condition, reason: v1alpha1.ReasonSecretMissing, severity: Warning, remedy: "Create the Secret, and allow the controller to read it"},
+		{condition: condition, reason: v1alpha1.ReasonConnectionFailed, severity: Critical, remedy: "Remove the cause, and the guest tries again"},
+		{condition: condition, status: isFalse, after: time.Minute, severity: Critical,
+			remedy: "Check that the guest answers and has free disk space, and that no key of its Secret starts with a dot", command: "ssh NAME"},
+	}
+}
+
 const deliveryRemedy = "Check the URL and its receiver. The delivery is retried within five minutes"
 
 const loginRemedy = "Log in again with `infra-apiserver standalone login`, or in a cluster with `kubectl infra login`"

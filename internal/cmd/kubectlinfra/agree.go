@@ -19,9 +19,10 @@ func newAgree(f *factory, s Streams) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "agree (NAME | TYPE/NAME) [CONTRACT]",
-		Short: "Approve the recipients of a contract's Secret and backups after they changed in the record",
-		Long: "Approve the recipients of a contract's Secret and backups, and its data, after they changed in the record. Without --yes, " +
-			"the command only shows them. You need read access to the Secrets, and for backups also the permission to log in to guests.",
+		Short: "Approve a contract's SSH keys, and the recipients of its Secret, backups and connections",
+		Long: "Approve a contract's SSH keys and data, and the recipients of its Secret, backups and connections, after they changed in the record. " +
+			"The approval includes the running guest, even an adopted one. Without --yes, the command only shows what you would approve. " +
+			"You need read access to the Secrets, and for everything else the permission to log in to guests.",
 		Example: "  kubectl infra agree web front\n  kubectl infra agree web front --yes",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,8 +47,12 @@ func agree(ctx context.Context, f *factory, args []string, yes bool, s Streams) 
 	if err != nil {
 		return err
 	}
-	if err := showAgreement(s, a); err != nil || !yes {
+	if err := showAgreement(s, a); err != nil {
 		return err
+	}
+	if !yes {
+		fmt.Fprintln(s.Err, "\nNothing was approved. To approve this, repeat the command with --yes.")
+		return nil
 	}
 	if err := c.Agree(ctx, a); err != nil {
 		return err
@@ -85,6 +90,14 @@ func showAgreement(s Streams, a *client.Agreement) error {
 		{"Image:", or(quoted(c.Image), none)},
 		{"User data:", or(quoted(c.UserData), none)},
 	}...)
+	for _, status := range a.Deployment.Status.Contracts {
+		if status.Name == c.Name && status.Winner != "" {
+			rows = append(rows, []string{"Current host:", quote(status.Winner)})
+		}
+	}
+	for _, connection := range a.Connections {
+		rows = append(rows, []string{"Connection:", fmt.Sprintf("from %s to %s:%d", connection.From, connection.To, connection.Port)})
+	}
 	if script := c.Data.Script(); script != "" {
 		rows = append(rows, []string{"Prepare:", quote(script)})
 	}

@@ -255,7 +255,7 @@ func (r *offerReconciler) publish(ctx context.Context, k Key, o *v1alpha1.Comput
 // offering returns the public record for an offer.
 func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 	v := &socialweb.MarketOffering{LargestGuest: sizeOf(o.Spec.LargestGuest), KeepUnreachableSeconds: int64(*o.Spec.KeepUnreachableSeconds)}
-	v.Features = []string{market.FeaturePower}
+	v.Features = []string{market.FeaturePower, market.FeatureConnections}
 	if offersKeep(o) {
 		v.Features = append(v.Features, market.FeatureKeep)
 	}

@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/controller/check"
+	"socialweb.computer/infra-apiserver/internal/controller/delivery"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
@@ -51,7 +52,7 @@ type Config struct {
 	// Clock measures the deadlines of deployments. It defaults to the real clock.
 	Clock clock.WithTicker
 
-	// Requester, if set, enables the requester, the check controller and the backup controller.
+	// Requester, if set, enables the requester, and the controllers for deliveries, checks and backups.
 	Requester *requester.Rules
 	// Secrets supplies the Secrets that guests receive, and those that describe backup storage.
 	Secrets requester.Secrets
@@ -127,6 +128,9 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets,
 		})
 		add(m.Requester, err)
+		add(delivery.New(delivery.Config{
+			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, AllowPrivate: c.Requester.AllowPrivate, Secrets: c.Secrets, Bidders: m.Requester.Bidders,
+		}))
 		locks := &guestlock.Table{}
 		add(check.New(check.Config{Contracts: cmp.Or(c.Contracts, c.Server), Workspaces: c.Workspaces, AllowPrivate: c.Requester.AllowPrivate, Locks: locks}))
 		// The backup controller keeps its own number of workers, because each worker holds a transfer's buffers.

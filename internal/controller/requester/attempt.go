@@ -67,6 +67,8 @@ func (d *decider) explainNoBidders() string {
 		return "no bidders are allowed, because Secrets go only to bidders that are listed by DID: list them in bidderDids"
 	case len(d.Bidders) > 0 && len(d.Contract.Spec.BidderDIDs) == 0 && d.Contract.Spec.Data != nil:
 		return "no bidders are allowed, because data goes only to bidders that are listed by DID: list them in bidderDids"
+	case len(d.Bidders) > 0 && len(d.Contract.Spec.BidderDIDs) == 0 && confidential(d.Contract):
+		return "no bidders are allowed, because connections require bidders that are listed by DID: list them in bidderDids"
 	case slices.Contains(d.Bidders, market.Vouched) && len(d.Contract.Spec.BidderDIDs) == 0:
 		return "no bidders are allowed, because the account has not vouched for any: vouch for a host, or list it in bidderDids"
 	}
@@ -125,14 +127,14 @@ func (d *decider) namedBidders() []string {
 }
 
 // admitsAnyBidder reports whether bids from unlisted accounts are considered. That is never the case for a
-// contract with a Secret or data.
+// contract with a Secret, data or connections.
 func (d *decider) admitsAnyBidder() bool {
 	return len(d.Contract.Spec.BidderDIDs) == 0 && slices.Contains(d.Bidders, Anybody) && !confidential(d.Contract)
 }
 
 // confidential reports whether the guest receives something that only a named bidder may see.
 func confidential(c *v1alpha1.ComputeContract) bool {
-	return c.Spec.SecretsRef != nil || c.Spec.Data != nil
+	return c.Spec.SecretsRef != nil || c.Spec.Data != nil || compute.RequestedWithConnections(c)
 }
 
 // excluded returns why a bidder is excluded from the contract, or "".

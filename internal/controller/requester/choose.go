@@ -204,5 +204,5 @@ func (d *decider) unfit(o *socialweb.MarketOffering) string {
 	if err != nil {
 		return "its price is invalid: " + err.Error()
 	}
-	return cmp.Or(d.tooExpensive(price), missingFeature(&d.Contract.Spec, o.Features))
+	return cmp.Or(d.tooExpensive(price), missingFeature(d.Contract, o.Features))
 }

@@ -132,6 +132,9 @@ func (c *Controller) createInformers() error {
 // Ready returns a channel that is closed when the caches have synced.
 func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
+// Bidders returns the current value of Rules.Bidders.
+func (c *Controller) Bidders() []string { return c.reconciler.rules().Bidders }
+
 // SetBidders replaces Rules.Bidders. It may be called while the controller runs, and does not end
 // any guest.
 func (c *Controller) SetBidders(bidders []string) {

@@ -72,6 +72,11 @@ func (d *decider) configure() {
 		d.requeueBy(d.Now.Add(heldOutageInterval))
 		return
 	}
+	if d.Guest == nil && compute.AwaitsConnections(d.Contract) {
+		d.setProgress(v1alpha1.ReasonAwarded, "the guest is waiting for its settings")
+		d.requeueBy(d.Now.Add(heldOutageInterval))
+		return
+	}
 	if d.Guest != nil || adoptedAndStopped(d.Contract, d.status) {
 		d.status.Phase = v1alpha1.ComputeHeld
 		d.setProgress(v1alpha1.ReasonHeld, "")

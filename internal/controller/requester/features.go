@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -17,9 +18,11 @@ const (
 // missingFeature explains why the given host features are not enough for a contract. It returns ""
 // if they are enough. A restartToken requires no feature, because the token has no effect on a new
 // guest.
-func missingFeature(spec *v1alpha1.ComputeContractSpec, features []string) string {
+func missingFeature(c *v1alpha1.ComputeContract, features []string) string {
 	const lacks = "its offering lacks the feature %q, which %s requires: ask the host to upgrade, or choose another host"
-	switch {
+	switch spec := &c.Spec; {
+	case compute.RequestedWithConnections(c) && !slices.Contains(features, market.FeatureConnections):
+		return fmt.Sprintf(lacks, market.FeatureConnections, "this contract")
 	case slices.Contains(features, market.FeaturePower):
 	case spec.OnPowerOff == v1alpha1.PowerOffStop:
 		return fmt.Sprintf(lacks, market.FeaturePower, "onPowerOff: Stop")
@@ -31,19 +34,19 @@ func missingFeature(spec *v1alpha1.ComputeContractSpec, features []string) strin
 
 // requiresFeature reports whether the contract requires any feature. If it does, a bid can win only
 // after the bidder's offering record has been read.
-func requiresFeature(spec *v1alpha1.ComputeContractSpec) bool { return missingFeature(spec, nil) != "" }
+func requiresFeature(c *v1alpha1.ComputeContract) bool { return missingFeature(c, nil) != "" }
 
 // lacksFeature returns "" if a bidder is known to have the features that the contract requires.
 // Otherwise, it returns an explanation.
 func (d *decider) lacksFeature(did string) string {
 	switch offering, read := d.Offerings[did]; {
-	case !requiresFeature(&d.Contract.Spec):
+	case !requiresFeature(d.Contract):
 		return ""
 	case !read:
 		return offeringUnavailable
 	case offering == nil:
 		return noOffering
 	default:
-		return missingFeature(&d.Contract.Spec, offering.Features)
+		return missingFeature(d.Contract, offering.Features)
 	}
 }

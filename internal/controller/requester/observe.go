@@ -162,7 +162,7 @@ func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.Comput
 	if !s.Now.Before(a.StartedAt.Add(bidWindow)) {
 		hosts = silent
 	}
-	if requiresFeature(&c.Spec) {
+	if requiresFeature(c) {
 		for _, b := range s.Bids {
 			hosts = append(hosts, b.DID)
 		}

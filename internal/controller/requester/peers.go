@@ -59,9 +59,8 @@ func peerList(c *v1alpha1.ComputeContract, siblings []*v1alpha1.ComputeContract)
 	}
 	guests := map[string]*v1alpha1.ComputeContract{}
 	for _, s := range siblings {
-		// A guest that is being replaced stays listed until it is released.
 		name := s.Labels[v1alpha1.LabelContract]
-		if other := guests[name]; isPeer(s) && (other == nil || cmp.Or(s.Status.Attempt.StartedAt.Compare(other.Status.Attempt.StartedAt.Time), cmp.Compare(s.Name, other.Name)) < 0) {
+		if other := guests[name]; isPeer(s) && (other == nil || precedes(s, other)) {
 			guests[name] = s
 		}
 	}
@@ -78,6 +77,15 @@ func peerList(c *v1alpha1.ComputeContract, siblings []*v1alpha1.ComputeContract)
 		}
 	}
 	return list
+}
+
+// precedes reports whether a guest is listed instead of another guest of its contract. The old guest stays
+// listed until it is released, or until the new guest of a move is Active.
+func precedes(a, b *v1alpha1.ComputeContract) bool {
+	if active := a.Spec.DataRole == v1alpha1.DataActive; active != (b.Spec.DataRole == v1alpha1.DataActive) {
+		return active
+	}
+	return cmp.Or(a.Status.Attempt.StartedAt.Compare(b.Status.Attempt.StartedAt.Time), cmp.Compare(a.Name, b.Name)) < 0
 }
 
 // isPeer reports whether a ComputeContract belongs to a deployment and has a guest that is still wanted.
@@ -150,7 +158,7 @@ func peersDelay(siblings []*v1alpha1.ComputeContract) time.Duration {
 	return delay
 }
 
-// peersHandler enqueues the siblings of a ComputeContract that gains or loses its guest.
+// peersHandler enqueues the siblings of a ComputeContract that gains or loses its guest, or changes its role.
 func (c *Controller) peersHandler() cache.ResourceEventHandler {
 	enqueue := func(o any) {
 		if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
@@ -175,6 +183,10 @@ func (c *Controller) peersHandler() cache.ResourceEventHandler {
 			cc, ok := o.(*v1alpha1.ComputeContract)
 			return !ok || isPeer(cc)
 		},
-		Handler: cache.ResourceEventHandlerFuncs{AddFunc: enqueue, DeleteFunc: enqueue},
+		Handler: cache.ResourceEventHandlerFuncs{AddFunc: enqueue, DeleteFunc: enqueue, UpdateFunc: func(was, is any) {
+			if was.(*v1alpha1.ComputeContract).Spec.DataRole != is.(*v1alpha1.ComputeContract).Spec.DataRole {
+				enqueue(is)
+			}
+		}},
 	}
 }

@@ -71,6 +71,7 @@ func (s *Server) undeletion(ctx context.Context, scope orphanScope, repo string,
 		return nil, err
 	}
 	setData(&undeleted.Spec, deployment, request.Contract)
+	s.approveConnections(ctx, undeleted, deployment)
 	return undeleted, nil
 }
 

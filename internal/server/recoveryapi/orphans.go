@@ -108,7 +108,7 @@ func (s *Server) adopt(ctx context.Context, repo string, request recovery.AdoptR
 }
 
 // adoption returns the ComputeContract that adopts an orphan.
-func (*Server) adoption(ctx context.Context, scope orphanScope, repo string, request recovery.AdoptRequest) (*v1alpha1.ComputeContract, error) {
+func (s *Server) adoption(ctx context.Context, scope orphanScope, repo string, request recovery.AdoptRequest) (*v1alpha1.ComputeContract, error) {
 	deployment, err := getDeployment(ctx, scope.client, request)
 	if err != nil {
 		return nil, err
@@ -122,6 +122,7 @@ func (*Server) adoption(ctx context.Context, scope orphanScope, repo string, req
 		return nil, err
 	}
 	setData(&adopted.Spec, deployment, request.Contract)
+	s.approveConnections(ctx, adopted, deployment)
 	return adopted, nil
 }
 

@@ -6,11 +6,14 @@ import (
 	"path"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -43,4 +46,11 @@ func (s *Server) mayRestore(ctx context.Context, secrets ...v1alpha1.SecretRefer
 		}
 	}
 	return nil
+}
+
+// approveConnections lets an adopted or undeleted guest use its contract's connections, if the user may log in.
+func (s *Server) approveConnections(ctx context.Context, c *v1alpha1.ComputeContract, d *lifecycle.Deployment) {
+	if compute.HasConnections(&d.Spec.InfraSpec, c.Labels[v1alpha1.LabelContract]) && s.mayRestore(ctx) == nil {
+		metav1.SetMetaDataAnnotation(&c.ObjectMeta, v1alpha1.AnnotationConnected, "true")
+	}
 }

@@ -2,6 +2,7 @@ package compute
 
 import (
 	"maps"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,6 +33,16 @@ func Manifest(infra *v1alpha1.Infra) *v1alpha1.Infra {
 	for i, entry := range m.Spec.Backups {
 		c := contracts[entry.Contract]
 		m.Spec.Backups[i].Recipient = carriedRecipient(entry.Recipient, c.BackupRecipient())
+	}
+	// An edit of the record can have removed a contract, and a new Infra must not name it.
+	m.Spec.Connections = slices.DeleteFunc(m.Spec.Connections, func(c v1alpha1.Connection) bool {
+		return contracts[c.From].Name == "" || contracts[c.To].Name == ""
+	})
+	m.Spec.Approvals = nil
+	for _, entry := range infra.Spec.Approvals {
+		if c := contracts[entry.Contract]; carriedRecipient(entry.Recipient, c.Recipient()) != "" {
+			m.Spec.Approvals = append(m.Spec.Approvals, v1alpha1.ContractApproval{Contract: entry.Contract, Recipient: Unapproved})
+		}
 	}
 	for i := range m.Spec.Routes {
 		m.Spec.Routes[i].Links = nil

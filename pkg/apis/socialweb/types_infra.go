@@ -88,6 +88,12 @@ type InfraSpec struct {
 	// is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To
 	// change a check, you need the same permission as for a route. This field is never published.
 	Checks []Check
+	// connections lists up to 128 private connections between the guests. To change them, you need the
+	// same permission as for a route. This field is never published, and a change replaces no guest.
+	Connections []Connection
+	// approvals records who may receive new SSH keys, connections and Secrets. The server maintains it, so
+	// omit it from your manifests. This field is never published.
+	Approvals []ContractApproval
 }
 
 // InfraStatus is the observed state of a deployment.

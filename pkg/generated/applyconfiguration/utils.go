@@ -46,10 +46,14 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.ComputeContractStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ComputeResources"):
 		return &socialwebv1alpha1.ComputeResourcesApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("Connection"):
+		return &socialwebv1alpha1.ConnectionApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ConsideredBid"):
 		return &socialwebv1alpha1.ConsideredBidApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("Contract"):
 		return &socialwebv1alpha1.ContractApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("ContractApproval"):
+		return &socialwebv1alpha1.ContractApprovalApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ContractAttempt"):
 		return &socialwebv1alpha1.ContractAttemptApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ContractBackup"):

@@ -125,8 +125,10 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.ComputeContractSpec{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref),
 		socialwebv1alpha1.ComputeContractStatus{}.OpenAPIModelName():        schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref),
 		socialwebv1alpha1.ComputeResources{}.OpenAPIModelName():             schema_pkg_apis_socialweb_v1alpha1_ComputeResources(ref),
+		socialwebv1alpha1.Connection{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_Connection(ref),
 		socialwebv1alpha1.ConsideredBid{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_ConsideredBid(ref),
 		socialwebv1alpha1.Contract{}.OpenAPIModelName():                     schema_pkg_apis_socialweb_v1alpha1_Contract(ref),
+		socialwebv1alpha1.ContractApproval{}.OpenAPIModelName():             schema_pkg_apis_socialweb_v1alpha1_ContractApproval(ref),
 		socialwebv1alpha1.ContractAttempt{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref),
 		socialwebv1alpha1.ContractBackup{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_ContractBackup(ref),
 		socialwebv1alpha1.ContractData{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_ContractData(ref),
@@ -5992,6 +5994,51 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeResources(ref common.ReferenceCal
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_Connection(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "Connection lets the programs of one guest reach a loopback port of another guest, at the host name TO.internal. The connection is encrypted, and follows the guests when they move.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"from": {
+						SchemaProps: spec.SchemaProps{
+							Description: "from is the contract whose guest connects.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"to": {
+						SchemaProps: spec.SchemaProps{
+							Description: "to is the contract whose guest has the service.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"port": {
+						SchemaProps: spec.SchemaProps{
+							Description: "port is the TCP port on which the service listens, 1 to 65535. The contract need not declare it.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"localPort": {
+						SchemaProps: spec.SchemaProps{
+							Description: "localPort is the port of TO.internal. It defaults to port. Set it if the connecting guest has a server of its own on that port.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+				},
+				Required: []string{"from", "to", "port"},
+			},
+		},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_ConsideredBid(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -6104,7 +6151,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At most 64 keys are allowed, each at most 8192 bytes.",
+							Description: "sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At most 64 keys are allowed, each at most 8192 bytes. A removal applies to the running guest at once. So does an addition by a user who may log in.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6247,6 +6294,89 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 		},
 		Dependencies: []string{
 			socialwebv1alpha1.ComputeResources{}.OpenAPIModelName(), socialwebv1alpha1.ContractData{}.OpenAPIModelName(), socialwebv1alpha1.ContractPort{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_ContractApproval(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "ContractApproval records what users have approved for the guests of one contract, so that an edit of the record cannot grant access. The server and `kubectl infra agree` write it.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract is the name of the contract in spec.contracts.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"sshKeys": {
+						SchemaProps: spec.SchemaProps{
+							Description: "sshKeys has the time at which a user who may log in added each key, by the key's digest. Only such a key is added to a running guest.",
+							Type:        []string{"object"},
+							AdditionalProperties: &spec.SchemaOrBool{
+								Allows: true,
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(v1.MicroTime{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+					"recipient": {
+						SchemaProps: spec.SchemaProps{
+							Description: "recipient is the fingerprint, as in spec.secrets, of the guests that may use the contract's connections. While it does not match, the contract gets no new guest.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"connectedGuests": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "connectedGuests lists the UIDs of up to two existing ComputeContracts that may also use the connections.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+					"secretGuests": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "secretGuests lists the UIDs of up to two ComputeContracts that receive the contract's Secret, although they were not requested with it.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+				},
+				Required: []string{"contract"},
+			},
+		},
+		Dependencies: []string{
+			v1.MicroTime{}.OpenAPIModelName()},
 	}
 }
 
@@ -7355,6 +7485,47 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							},
 						},
 					},
+					"connections": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "connections lists up to 128 private connections between the guests. To change them, you need the same permission as for a route. This field is never published, and a change replaces no guest.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.Connection{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+					"approvals": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"contract",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "contract",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "approvals records who may receive new SSH keys, connections and Secrets. The server maintains it, so omit it from your manifests. This field is never published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractApproval{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"ttlSeconds": {
 						SchemaProps: spec.SchemaProps{
 							Description: "ttlSeconds is the maximum lifetime of the deployment, measured from its creation: 60 to 315360000 seconds, 3600 by default. Published in the record.",
@@ -7383,7 +7554,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
+			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Connection{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractApproval{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
 	}
 }
 
@@ -8643,11 +8814,52 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							},
 						},
 					},
+					"connections": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "connections lists up to 128 private connections between the guests. To change them, you need the same permission as for a route. This field is never published, and a change replaces no guest.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.Connection{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+					"approvals": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"contract",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "contract",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "approvals records who may receive new SSH keys, connections and Secrets. The server maintains it, so omit it from your manifests. This field is never published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractApproval{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
+			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Connection{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractApproval{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
 	}
 }
 

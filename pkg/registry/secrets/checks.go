@@ -38,9 +38,22 @@ func admitGuestChecks(ctx context.Context, r Reader, c, old *socialweb.ComputeCo
 		change = checksChanged
 	case c.Annotations[v1alpha1.AnnotationRoutePorts] != old.Annotations[v1alpha1.AnnotationRoutePorts]:
 		change = fmt.Sprintf("metadata.annotations[%s]: the requester connects to these loopback ports", v1alpha1.AnnotationRoutePorts)
+	case c.Annotations[v1alpha1.AnnotationConnected] != old.Annotations[v1alpha1.AnnotationConnected]:
+		change = fmt.Sprintf("metadata.annotations[%s]: the guest can use its contract's connections", v1alpha1.AnnotationConnected)
+	case old.UID != "" && movesGuest(c, old):
+		change = "metadata: the owner and the contract's label determine the guest's SSH keys and connections"
 	}
 	if err := requireLogin(ctx, r, change); err != nil {
 		return apierrors.NewForbidden(socialweb.Resource("computecontracts"), c.Name, err)
 	}
 	return nil
+}
+
+// movesGuest reports whether an update assigns a ComputeContract to another contract.
+func movesGuest(c, old *socialweb.ComputeContract) bool {
+	is, was := v1alpha1.ControllerOf(c), v1alpha1.ControllerOf(old)
+	if is == nil {
+		return false
+	}
+	return was == nil || is.UID != was.UID || c.Labels[socialweb.LabelContract] != old.Labels[socialweb.LabelContract]
 }

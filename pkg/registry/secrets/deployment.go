@@ -19,7 +19,7 @@ type Spec func(obj runtime.Object) (name string, spec *socialweb.InfraSpec)
 
 // Admit implements registry.Kind's Admit for deployments. For each entry of spec.secrets and
 // spec.backups, it either writes the approved recipient to the spec or rejects the request. It also
-// authorizes changes to spec.routes and spec.checks.
+// authorizes changes to spec.routes, spec.checks and spec.connections, and maintains spec.approvals.
 func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object) error {
 	return func(ctx context.Context, obj, old runtime.Object) error {
 		name, now := s(obj)
@@ -27,7 +27,7 @@ func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object)
 		if old != nil {
 			_, was = s(old)
 		}
-		if err := requireLogin(ctx, r, cmp.Or(routeChange(now, was), checkChange(now, was))); err != nil {
+		if err := requireLogin(ctx, r, cmp.Or(routeChange(now, was), checkChange(now, was), connectionChange(now, was))); err != nil {
 			resource := "infras"
 			if _, ok := obj.(*socialweb.EphemeralInfra); ok {
 				resource = "ephemeralinfras"
@@ -49,7 +49,10 @@ func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object)
 					"%s: the guest of contract %q receives Secret %s, so you must be able to read it%s", path, entry.Contract, describeSecret(entry.SecretRef), why))
 			}
 		}
-		return admitBackups(ctx, r, name, now, was)
+		if err := admitBackups(ctx, r, name, now, was); err != nil {
+			return err
+		}
+		return approver{Reader: r, name: name, now: now, was: was, requests: requestsOf(old)}.admit(ctx)
 	}
 }
 

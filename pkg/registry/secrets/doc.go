@@ -7,5 +7,5 @@
 //
 // An entry of spec.backups works in the same way. Its recipient also covers the contract's data, and
 // the user must also be allowed to log in to guests. A change to spec.routes requires only that
-// permission.
+// permission. So do connections and new SSH keys, whose approvals are stored in spec.approvals.
 package secrets

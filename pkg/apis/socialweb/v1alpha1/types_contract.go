@@ -76,7 +76,8 @@ type Contract struct {
 	// +listType=atomic
 	DenyBidderDIDs []string `json:"denyBidderDids,omitempty"`
 	// sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At
-	// most 64 keys are allowed, each at most 8192 bytes.
+	// most 64 keys are allowed, each at most 8192 bytes. A removal applies to the running guest at once. So
+	// does an addition by a user who may log in.
 	// +optional
 	// +listType=atomic
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`

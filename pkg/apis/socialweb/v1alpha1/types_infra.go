@@ -121,6 +121,19 @@ type InfraSpec struct {
 	// +optional
 	// +listType=atomic
 	Checks []Check `json:"checks,omitempty"`
+	// connections lists up to 128 private connections between the guests. To change them, you need the
+	// same permission as for a route. This field is never published, and a change replaces no guest.
+	// +optional
+	// +listType=atomic
+	Connections []Connection `json:"connections,omitempty"`
+	// approvals records who may receive new SSH keys, connections and Secrets. The server maintains it, so
+	// omit it from your manifests. This field is never published.
+	// +optional
+	// +patchMergeKey=contract
+	// +patchStrategy=merge
+	// +listType=map
+	// +listMapKey=contract
+	Approvals []ContractApproval `json:"approvals,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
 }
 
 // InfraStatus is the observed state of a deployment.

@@ -101,6 +101,11 @@ func (in ComputeResources) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in Connection) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Connection"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in ConsideredBid) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ConsideredBid"
 }
@@ -108,6 +113,11 @@ func (in ConsideredBid) OpenAPIModelName() string {
 // OpenAPIModelName returns the OpenAPI model name for this type.
 func (in Contract) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Contract"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in ContractApproval) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractApproval"
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.

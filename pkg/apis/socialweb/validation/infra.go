@@ -44,6 +44,8 @@ func validatePrivateSpec(spec, old *socialweb.InfraSpec, status *socialweb.Recor
 	errs = append(errs, validateReplaceUnreachable(spec.ReplaceUnreachableAfterSeconds, path.Child("replaceUnreachableAfterSeconds"))...)
 	errs = append(errs, validateRoutes(spec.Routes, path.Child("routes"))...)
 	errs = append(errs, validateChecks(spec, old, path.Child("checks"))...)
+	errs = append(errs, validateConnections(spec, old, path.Child("connections"))...)
+	errs = append(errs, validateApprovals(spec.Approvals, path.Child("approvals"))...)
 	record := path.Child("record")
 	errs = append(errs, validateBinding(spec.Record, collection, record)...)
 	errs = append(errs, validatePrivate(spec, old, path.Child("private"))...)

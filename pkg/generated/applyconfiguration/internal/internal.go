@@ -481,6 +481,24 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: storage
       type:
         namedType: io.k8s.apimachinery.pkg.api.resource.Quantity
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Connection
+  map:
+    fields:
+    - name: from
+      type:
+        scalar: string
+      default: ""
+    - name: localPort
+      type:
+        scalar: numeric
+    - name: port
+      type:
+        scalar: numeric
+      default: 0
+    - name: to
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ConsideredBid
   map:
     fields:
@@ -576,6 +594,33 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: vmReadyTimeoutSec
       type:
         scalar: numeric
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractApproval
+  map:
+    fields:
+    - name: connectedGuests
+      type:
+        list:
+          elementType:
+            scalar: string
+          elementRelationship: atomic
+    - name: contract
+      type:
+        scalar: string
+      default: ""
+    - name: recipient
+      type:
+        scalar: string
+    - name: secretGuests
+      type:
+        list:
+          elementType:
+            scalar: string
+          elementRelationship: atomic
+    - name: sshKeys
+      type:
+        map:
+          elementType:
+            namedType: io.k8s.apimachinery.pkg.apis.meta.v1.MicroTime
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractAttempt
   map:
     fields:
@@ -909,6 +954,14 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EphemeralInfraSpec
   map:
     fields:
+    - name: approvals
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractApproval
+          elementRelationship: associative
+          keys:
+          - contract
     - name: backups
       type:
         list:
@@ -922,6 +975,12 @@ var schemaYAML = typed.YAMLObject(`types:
         list:
           elementType:
             namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Check
+          elementRelationship: atomic
+    - name: connections
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Connection
           elementRelationship: atomic
     - name: contracts
       type:
@@ -1347,6 +1406,14 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.InfraSpec
   map:
     fields:
+    - name: approvals
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractApproval
+          elementRelationship: associative
+          keys:
+          - contract
     - name: backups
       type:
         list:
@@ -1360,6 +1427,12 @@ var schemaYAML = typed.YAMLObject(`types:
         list:
           elementType:
             namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Check
+          elementRelationship: atomic
+    - name: connections
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Connection
           elementRelationship: atomic
     - name: contracts
       type:

@@ -28,7 +28,8 @@ type ContractApplyConfiguration struct {
 	// allowed, each at most 2048 bytes. An entry must not also be in bidderDids.
 	DenyBidderDIDs []string `json:"denyBidderDids,omitempty"`
 	// sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At
-	// most 64 keys are allowed, each at most 8192 bytes.
+	// most 64 keys are allowed, each at most 8192 bytes. A removal applies to the running guest at once. So
+	// does an addition by a user who may log in.
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
 	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes. It is
 	// public: anyone can read it in the record.

@@ -128,6 +128,32 @@ func (b *EphemeralInfraSpecApplyConfiguration) WithChecks(values ...*CheckApplyC
 	return b
 }
 
+// WithConnections adds the given value to the Connections field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Connections field.
+func (b *EphemeralInfraSpecApplyConfiguration) WithConnections(values ...*ConnectionApplyConfiguration) *EphemeralInfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithConnections")
+		}
+		b.InfraSpecApplyConfiguration.Connections = append(b.InfraSpecApplyConfiguration.Connections, *values[i])
+	}
+	return b
+}
+
+// WithApprovals adds the given value to the Approvals field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Approvals field.
+func (b *EphemeralInfraSpecApplyConfiguration) WithApprovals(values ...*ContractApprovalApplyConfiguration) *EphemeralInfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithApprovals")
+		}
+		b.InfraSpecApplyConfiguration.Approvals = append(b.InfraSpecApplyConfiguration.Approvals, *values[i])
+	}
+	return b
+}
+
 // WithTTLSeconds sets the TTLSeconds field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the TTLSeconds field is set to the value of the last call.

@@ -41,6 +41,12 @@ type InfraSpecApplyConfiguration struct {
 	// is Ready only while its checks pass, but a failing check never ends, restarts or replaces it. To
 	// change a check, you need the same permission as for a route. This field is never published.
 	Checks []CheckApplyConfiguration `json:"checks,omitempty"`
+	// connections lists up to 128 private connections between the guests. To change them, you need the
+	// same permission as for a route. This field is never published, and a change replaces no guest.
+	Connections []ConnectionApplyConfiguration `json:"connections,omitempty"`
+	// approvals records who may receive new SSH keys, connections and Secrets. The server maintains it, so
+	// omit it from your manifests. This field is never published.
+	Approvals []ContractApprovalApplyConfiguration `json:"approvals,omitempty"`
 }
 
 // InfraSpecApplyConfiguration constructs a declarative configuration of the InfraSpec type for use with
@@ -142,6 +148,32 @@ func (b *InfraSpecApplyConfiguration) WithChecks(values ...*CheckApplyConfigurat
 			panic("nil value passed to WithChecks")
 		}
 		b.Checks = append(b.Checks, *values[i])
+	}
+	return b
+}
+
+// WithConnections adds the given value to the Connections field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Connections field.
+func (b *InfraSpecApplyConfiguration) WithConnections(values ...*ConnectionApplyConfiguration) *InfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithConnections")
+		}
+		b.Connections = append(b.Connections, *values[i])
+	}
+	return b
+}
+
+// WithApprovals adds the given value to the Approvals field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Approvals field.
+func (b *InfraSpecApplyConfiguration) WithApprovals(values ...*ContractApprovalApplyConfiguration) *InfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithApprovals")
+		}
+		b.Approvals = append(b.Approvals, *values[i])
 	}
 	return b
 }

@@ -1,0 +1,196 @@
+// Package delivery keeps the SSH keys, the Secret and the connections of running guests current.
+//
+// Each of the three is an item with its own condition on the ComputeContract, so that a failure of one does
+// not delay the others. The controller remembers only in memory what it has delivered. After a restart, it
+// asks each guest that has an item.
+package delivery
+
+import (
+	"cmp"
+	"context"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
+)
+
+const (
+	fieldManager = "infra-delivery"
+	// workers is large, so that guests which do not answer rarely delay a revocation in another guest.
+	workers = 32
+	// indexOwner finds ComputeContracts by the UID of their deployment.
+	indexOwner = "owner"
+)
+
+// Secrets reads the Secrets of guests. Its errors contain no data.
+type Secrets interface {
+	Secret(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (map[string][]byte, error)
+}
+
+// Config configures a Controller.
+type Config struct {
+	// Server has the deployments. Contracts is the server of the ComputeContracts, if that is another one.
+	Server, Contracts *rest.Config
+	// Workspaces makes the controller manage all workspaces.
+	Workspaces bool
+	// AllowPrivate allows guests at loopback, link-local and private addresses.
+	AllowPrivate bool
+	// Secrets is nil if the installation has none.
+	Secrets Secrets
+	// Bidders returns the installation's current bidders.
+	Bidders func() []string
+}
+
+// key identifies a ComputeContract. Its namespace is the workspace.
+type key cache.ObjectName
+
+func (key) GetKind() string        { return "ComputeContract" }
+func (k key) GetNamespace() string { return k.Namespace }
+func (k key) GetName() string      { return k.Name }
+
+// Controller delivers changes to the guests of a server's ComputeContracts.
+type Controller struct {
+	login                        guestlogin.Login
+	factories                    []framework.InformerFactory
+	infras, ephemeral, contracts cache.SharedIndexInformer
+	runner                       *framework.Runner[key]
+	reconciler                   *reconciler
+}
+
+// New returns a Controller. It does not contact the server.
+func New(config Config) (*Controller, error) {
+	_, deployments, err := connect(config.Server, config.Workspaces)
+	if err != nil {
+		return nil, err
+	}
+	clients, contracts, err := connect(cmp.Or(config.Contracts, config.Server), config.Workspaces)
+	if err != nil {
+		return nil, err
+	}
+	c := &Controller{
+		login:     guestlogin.Login{Contracts: clients, Dialer: pdsnet.NewDialer(config.AllowPrivate)},
+		factories: []framework.InformerFactory{deployments, contracts},
+		infras:    deployments.Socialweb().V1alpha1().Infras().Informer(),
+		ephemeral: deployments.Socialweb().V1alpha1().EphemeralInfras().Informer(),
+		contracts: contracts.Socialweb().V1alpha1().ComputeContracts().Informer(),
+		runner:    framework.NewRunner[key]("infra_delivery", workers, clock.RealClock{}),
+	}
+	c.reconciler = &reconciler{environment: c, secrets: config.Secrets, bidders: config.Bidders, clock: clock.RealClock{}}
+	return c, c.contracts.AddIndexers(cache.Indexers{indexOwner: func(o any) ([]string, error) {
+		cc := o.(*v1alpha1.ComputeContract)
+		if owner := lifecycle.OwnerOf(cc); owner != nil {
+			return []string{cc.Namespace + "/" + string(owner.UID)}, nil
+		}
+		return nil, nil
+	}})
+}
+
+func connect(server *rest.Config, workspaces bool) (*framework.Clients, externalversions.SharedInformerFactory, error) {
+	clients, err := framework.NewClients(server, workspaces)
+	if err != nil {
+		return nil, nil, err
+	}
+	seen, err := clients.InformerClient()
+	if err != nil {
+		return nil, nil, err
+	}
+	return clients, externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.InformerOptions()...), nil
+}
+
+// Ready returns a channel that is closed when the caches have synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
+
+// Run runs the controller until ctx is canceled, and waits for it to stop. Call it only once.
+func (c *Controller) Run(ctx context.Context) error {
+	return c.runner.Run(klog.NewContext(ctx, klog.FromContext(ctx).WithName(fieldManager)), &framework.Loop[key]{
+		Factories: c.factories,
+		Watches: []framework.Watch{
+			framework.OnChange(c.infras, c.deploymentChanged),
+			framework.OnChange(c.ephemeral, c.deploymentChanged),
+			framework.OnChange(c.contracts, c.contractChanged),
+		},
+		Reconcile: c.reconciler.reconcile,
+	})
+}
+
+func (c *Controller) deploymentChanged(old, current any) {
+	switch was, is := asDeployment(old), asDeployment(current); {
+	case is == nil:
+	case was == nil || was.Generation != is.Generation || len(is.Spec.Connections) > 0:
+		c.enqueueGuests(is)
+	}
+}
+
+func (c *Controller) contractChanged(old, current any) {
+	was, _ := old.(*v1alpha1.ComputeContract)
+	is, _ := current.(*v1alpha1.ComputeContract)
+	if was != nil && is != nil && framework.OnlyProgressChanged(was, is) {
+		return
+	}
+	cc := cmp.Or(is, was)
+	c.runner.Queue.Add(key(cache.MetaObjectToName(cc)))
+	if d := c.deployment(cc); d != nil && len(d.Spec.Connections) > 0 {
+		c.enqueueGuests(d)
+	}
+}
+
+func (c *Controller) enqueueGuests(d *lifecycle.Deployment) {
+	for _, o := range c.guests(d) {
+		c.runner.Queue.Add(key(cache.MetaObjectToName(o.(metav1.Object))))
+	}
+}
+
+func asDeployment(o any) *lifecycle.Deployment {
+	switch o := o.(type) {
+	case *v1alpha1.Infra:
+		return lifecycle.FromInfra(o)
+	case *v1alpha1.EphemeralInfra:
+		return lifecycle.FromEphemeralInfra(o)
+	}
+	return nil
+}
+
+func (c *Controller) contract(k key) *v1alpha1.ComputeContract {
+	return framework.Get[*v1alpha1.ComputeContract](c.contracts, cache.ObjectName(k).String())
+}
+
+func (c *Controller) deployment(cc *v1alpha1.ComputeContract) *lifecycle.Deployment {
+	owner := lifecycle.OwnerOf(cc)
+	if owner == nil {
+		return nil
+	}
+	for _, informer := range []cache.SharedIndexInformer{c.infras, c.ephemeral} {
+		if d := asDeployment(framework.Get[any](informer, cache.NewObjectName(cc.Namespace, owner.Name).String())); d != nil && d.Owns(cc) {
+			return d
+		}
+	}
+	return nil
+}
+
+func (c *Controller) guests(d *lifecycle.Deployment) []any {
+	found, _ := c.contracts.GetIndexer().ByIndex(indexOwner, d.Namespace+"/"+string(d.UID)) // the index exists
+	return found
+}
+
+func (c *Controller) updateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
+	api, err := c.login.Contracts.Socialweb(framework.WorkspaceOf(cc))
+	if err != nil {
+		return err
+	}
+	cc.ObjectMeta = framework.WithoutNamespace(cc.ObjectMeta)
+	_, err = api.ComputeContracts().UpdateStatus(ctx, cc, metav1.UpdateOptions{FieldManager: fieldManager})
+	return err
+}
+
+func (c *Controller) dial(ctx context.Context, cc *v1alpha1.ComputeContract) (agent, error) {
+	return c.login.Dial(ctx, cc)
+}

@@ -1,0 +1,47 @@
+package lifecycle
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func TestEditedRecordGetsNoGuestWithConnections(t *testing.T) {
+	for _, hasData := range []bool{true, false} {
+		w := servingWorld(t)
+		w.d.Spec.Connections = []v1alpha1.Connection{{From: "front", To: "db", Port: 1}}
+		w.d.Spec.Approvals = []v1alpha1.ContractApproval{{Contract: "front", Recipient: w.contract().Recipient()}}
+		w.contract().UserData = "#!/bin/sh\nedited"
+		if w.agree(); !hasData {
+			w.contract().Data, w.d.Spec.Backups = nil, nil
+		}
+		w.settle()
+		require.Len(t, w.guests, 1)
+		require.Equal(t, v1alpha1.ReasonRecordChanged, w.condition(v1alpha1.ConditionSecretsAgreed).Reason)
+		require.Equal(t, compute.Unapproved, compute.Manifest(w.d.Infra()).Spec.Approvals[0].Recipient, "an undelete must not approve the edit")
+
+		w.d.Spec.Approvals[0].Recipient = w.contract().Recipient()
+		w.settle()
+		require.Len(t, w.guests, 2)
+		require.True(t, compute.AwaitsConnections(w.guests[1]))
+	}
+}
+
+func TestChangedKeysDoNotRestartAnAbortedMove(t *testing.T) {
+	w := servingWorld(t)
+	w.edit("larger")
+	w.contract().SSHAuthorizedKeys = []string{"other"}
+	w.agree()
+	w.expect("guests: Active, Standby; move: WaitingForHost")
+	old, next := w.guests[0], w.guests[1]
+	w.set(old, v1alpha1.ConditionKeysCurrent, metav1.ConditionTrue, v1alpha1.ReasonDelivered)
+	old.Annotations[v1alpha1.AnnotationAbortMove] = next.Name
+	w.edit("vm")
+	w.settle()
+	next.Status.Phase = v1alpha1.ComputeReleased
+	w.expect("guests: Active, deleted; move: MoveAborted")
+}

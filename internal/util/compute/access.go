@@ -1,0 +1,42 @@
+package compute
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// KeyDigest identifies an authorized_keys line, including its options, in spec.approvals.
+func KeyDigest(line string) string {
+	sum := sha256.Sum256([]byte(line))
+	return hex.EncodeToString(sum[:16])
+}
+
+// Approval returns a contract's entry in spec.approvals, or the zero value.
+func Approval(spec *v1alpha1.InfraSpec, contract string) v1alpha1.ContractApproval {
+	if i := slices.IndexFunc(spec.Approvals, func(a v1alpha1.ContractApproval) bool { return a.Contract == contract }); i >= 0 {
+		return spec.Approvals[i]
+	}
+	return v1alpha1.ContractApproval{}
+}
+
+// HasConnections reports whether a contract is at either end of a connection.
+func HasConnections(spec *v1alpha1.InfraSpec, contract string) bool {
+	return slices.ContainsFunc(spec.Connections, func(c v1alpha1.Connection) bool { return c.From == contract || c.To == contract })
+}
+
+// RequestedWithConnections reports whether a new guest was requested for a contract with connections.
+func RequestedWithConnections(c *v1alpha1.ComputeContract) bool {
+	return c.Annotations[v1alpha1.AnnotationConnected] == "true" && !Adopted(c)
+}
+
+// AwaitsConnections reports whether the guest's user data must wait, because its private names do not work yet.
+func AwaitsConnections(c *v1alpha1.ComputeContract) bool {
+	switch Reason(c, v1alpha1.ConditionConnectionsCurrent) {
+	case v1alpha1.ReasonDelivered, v1alpha1.ReasonConnectionFailed, v1alpha1.ReasonAgentTooOld:
+		return false
+	}
+	return RequestedWithConnections(c)
+}
