@@ -25,10 +25,14 @@ import (
 type LastingOptions struct {
 	GuestOptions
 	// Name is the name of the deployment, and the host name of the guest.
-	Name  string
-	Ports []v1alpha1.ContractPort
-	// Checks must name GuestContract.
-	Checks []v1alpha1.Check
+	Name string
+	// Contract replaces GuestContract as the name of the contract, and becomes the host name. It is optional.
+	Contract    string
+	Ports       []v1alpha1.ContractPort
+	Checks      []v1alpha1.Check
+	SSHKeys     []string
+	Secret      *v1alpha1.SecretReference
+	Connections []v1alpha1.Connection
 	// Public publishes the deployment as a record.
 	Public bool
 	// TTL is the guest's lifetime. If it is zero, the guest has no deadline.
@@ -50,10 +54,17 @@ func LastingDeployment(o *LastingOptions) (*Deployment, error) {
 	}
 	contract := o.contract()
 	contract.Ports, contract.OnPowerOff = o.Ports, v1alpha1.PowerOffStop
-	if len(o.Name) <= validation.DNS1123LabelMaxLength { // Linux limits the length of a host name.
+	contract.Name, contract.SSHAuthorizedKeys = cmp.Or(o.Contract, GuestContract), o.SSHKeys
+	if o.Contract == "" && len(o.Name) <= validation.DNS1123LabelMaxLength { // Linux limits the length of a host name.
 		contract.VMName = o.Name
 	}
-	spec := v1alpha1.InfraSpec{Contracts: []v1alpha1.Contract{contract}, Checks: o.Checks}
+	spec := v1alpha1.InfraSpec{Contracts: []v1alpha1.Contract{contract}, Checks: o.Checks, Connections: o.Connections}
+	for i := range spec.Checks {
+		spec.Checks[i].Contract = contract.Name
+	}
+	if o.Secret != nil {
+		spec.Secrets = []v1alpha1.ContractSecret{{Contract: contract.Name, SecretRef: *o.Secret}}
+	}
 	if err := o.addData(&spec); err != nil {
 		return nil, err
 	}
@@ -73,7 +84,7 @@ func LastingDeployment(o *LastingOptions) (*Deployment, error) {
 // addData sets up backups for the only contract of a spec. A clone uses the storage of its source,
 // and by default also the source's paths.
 func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
-	c, binding, data := &spec.Contracts[0], v1alpha1.ContractBackup{Contract: GuestContract}, &v1alpha1.ContractData{Prepare: o.Prepare}
+	c, binding, data := &spec.Contracts[0], v1alpha1.ContractBackup{Contract: spec.Contracts[0].Name}, &v1alpha1.ContractData{Prepare: o.Prepare}
 	for _, dir := range o.DataPaths {
 		if dir != "" {
 			dir = path.Clean(dir) // A shell completes a directory with a trailing slash.

@@ -1,13 +1,17 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -17,6 +21,7 @@ import (
 // createOptions contains the flags of `kubectl infra create`.
 type createOptions struct {
 	guestFlags
+	accessFlags
 	Streams
 	ports, data   []string
 	checks        []string
@@ -25,16 +30,19 @@ type createOptions struct {
 	ttl           time.Duration
 	dryRun        dryRunMode
 	output        string
+	// contract is the part of the name after a slash, or "".
+	contract string
 }
 
 // newCreate returns `kubectl infra create`.
 func newCreate(f *factory, s Streams) *cobra.Command {
 	o := &createOptions{Streams: s}
 	cmd := &cobra.Command{
-		Use:   "create NAME",
+		Use:   "create NAME[/CONTRACT]",
 		Short: "Create a guest that stays until you delete it",
 		Long: "Create a guest that stays until you delete it, and wait until you can log in. The guest belongs to a private Infra, " +
 			"and keeps its disk if it powers off. Its host, size and addresses are public in any case.\n\n" +
+			"With NAME/CONTRACT, the guest is added to the Infra NAME, which is created if necessary. The guests of one Infra can --connect to each other.\n\n" +
 			"With --data, the directories are backed up every hour, and restored into each guest that replaces this one. The contract gets " +
 			"replace: OnChange. Your user data must create the directories; without --user-data, they are created empty. If an earlier " +
 			"guest with this name has left backups, the newest one is restored.\n\n" +
@@ -44,6 +52,7 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 		Example: "  kubectl infra create dev\n  kubectl infra create web --cpu 2 --memory 4Gi --port 80 --port admin=8080 --user-data setup.sh\n" +
 			"  kubectl infra create db --data /etc/postgresql --data /var/lib/postgresql --prepare install.sh --check 5432\n  kubectl infra create copy --from db@latest\n" +
 			"  kubectl infra create app --user-data setup.sh --check 8080/healthz --check 'pg_isready -q'\n" +
+			"  kubectl infra create shop/web --connect db:5432 --secret shop\n" +
 			"  kubectl infra create web --dry-run -o yaml > web.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			d, err := o.deployment(cmd, f, args)
@@ -56,6 +65,7 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	o.addFlags(flags, "How long to wait until the guest is ready.")
+	o.addAccessFlags(cmd)
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, "TCP port of the guest to expose, such as 80 or http=8080. The host chooses the public port. You can repeat the flag.")
 	flags.StringArrayVar(&o.data, "data", nil, "Directory of the guest to back up, such as /var/lib/postgresql. You can repeat the flag.")
 	flags.StringVar(&o.prepare, "prepare", "", "File with a script that installs packages in each new guest, before the data arrives. It requires --data.")
@@ -114,8 +124,30 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 	if o.public && guest.UserData != "" {
 		fmt.Fprintf(o.Err, "Warning: with --public, anyone can read the user data from %s; if it contains a secret, omit --public\n", o.userData)
 	}
-	return o.withData(cmd.Context(), f, &client.LastingOptions{GuestOptions: guest, Name: args[0], Ports: ports, Checks: checks, Public: o.public, TTL: o.ttl})
+	lasting := &client.LastingOptions{GuestOptions: guest, Name: args[0], Ports: ports, Checks: checks, Public: o.public, TTL: o.ttl}
+	if err := cmp.Or(o.splitName(lasting), o.addAccess(lasting)); err != nil {
+		return nil, err
+	}
+	return o.withData(cmd.Context(), f, lasting)
 }
+
+// splitName moves the contract from NAME/CONTRACT to its own field.
+func (o *createOptions) splitName(lasting *client.LastingOptions) error {
+	name, contract, found := strings.Cut(lasting.Name, "/")
+	switch {
+	case !found:
+	case client.IsType(name):
+		return fmt.Errorf("invalid name %q: %s is a type, so omit it or choose another name", lasting.Name, name)
+	case len(validation.IsDNS1123Label(contract)) > 0:
+		return fmt.Errorf("invalid name %q: after the slash, use at most 63 lower case letters, digits and '-', as in shop/db", lasting.Name)
+	case o.ttl != 0:
+		return errors.New("--ttl applies to a whole deployment, so it cannot be combined with NAME/CONTRACT")
+	}
+	lasting.Name, lasting.Contract, o.contract = name, contract, contract
+	return nil
+}
+
+func (o *createOptions) contractName() string { return cmp.Or(o.contract, client.GuestContract) }
 
 // withData adds the flags about data, and returns the deployment.
 func (o *createOptions) withData(ctx context.Context, f *factory, lasting *client.LastingOptions) (_ *client.Deployment, err error) {
@@ -158,23 +190,36 @@ func (o *createOptions) source(ctx context.Context, f *factory) (*client.BackupR
 // awaitData waits until the guest has its data, and says if that data comes from an earlier guest.
 func (o *createOptions) awaitData(ctx context.Context, f *factory, c *client.Client, d *client.Deployment, p *progress) error {
 	data, err := f.dataOptions(c, o.Streams, p)
-	if err != nil || !d.HasData(client.GuestContract) {
+	if err != nil || !d.HasData(o.contractName()) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	id, err := c.AwaitData(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}, data)
-	from, _ := v1alpha1.ParseFrom(d.Declared(client.GuestContract).Data.From) // The server has validated the value.
+	id, err := c.AwaitData(ctx, client.DeclaredGuest{Deployment: d, Contract: o.contractName()}, data)
+	from, _ := v1alpha1.ParseFrom(d.Declared(o.contractName()).Data.From) // The server has validated the value.
 	switch {
 	case err != nil || id == "":
 	case o.from == "":
 		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups, so the guest has the data of backup %s; "+
-			"to start empty, run kubectl infra restore %s --from none", client.ShortID(id), d.Name))
+			"to start empty, run kubectl infra restore %s --from none", client.ShortID(id), path.Join(d.Name, o.contract)))
 	case from.None || !strings.HasPrefix(id, from.ID):
 		return fmt.Errorf("an earlier guest with this name has already used this --from, so this guest has the data of backup %s instead: "+
 			"upgrade the server, or choose another name", client.ShortID(id))
 	}
 	return err
+}
+
+func (o *createOptions) awaitGuest(ctx context.Context, f *factory, c *client.Client, d *client.Deployment, p *progress) (*client.Deployment, error) {
+	if o.contract == "" {
+		return o.await(ctx, c, d.Target, p)
+	}
+	data, err := f.dataOptions(c, o.Streams, p)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	return c.AwaitContractReady(ctx, client.DeclaredGuest{Deployment: d, Contract: o.contract}, data)
 }
 
 func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment) error {
@@ -186,14 +231,18 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 	if err != nil {
 		return err
 	}
-	stop := f.reportSlowServer()
-	err = c.FailFast().CheckNameIsFree(ctx, d.Name)
+	stop, create := f.reportSlowServer(), c.Create
+	if err = c.FailFast().CheckNameIsFree(ctx, d.Name); err != nil && o.contract != "" {
+		if _, missing := c.FailFast().Deployment(ctx, d.Target); missing == nil {
+			create, err = c.AddGuest, nil
+		}
+	}
 	stop()
 	if err != nil {
 		return err
 	}
-	args := d.Name + repeatFlags(cmd.Flags(), serverFlags...)
-	created, err := c.Create(ctx, d, o.dryRun == dryRunServer)
+	args := path.Join(d.Name, o.contract) + repeatFlags(cmd.Flags(), serverFlags...)
+	created, err := create(ctx, d, o.dryRun == dryRunServer)
 	switch {
 	case client.IsOutage(err) && o.dryRun == dryRunNone:
 		fmt.Fprintf(o.Err, "Warning: %s may have been created; to check, run kubectl infra list %s\n", d.Describe(), args)
@@ -208,7 +257,7 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 	p.show("Requesting a guest for " + d.Describe())
 	var ready *client.Deployment
 	if err = o.awaitData(ctx, f, c, created, p); err == nil {
-		ready, err = o.await(ctx, c, d.Target, p)
+		ready, err = o.awaitGuest(ctx, f, c, created, p)
 	}
 	p.show("")
 	if err != nil {
@@ -236,6 +285,9 @@ func notReady(ctx context.Context, d *client.Deployment, args string, cause erro
 
 func (o *createOptions) printResult(d *client.Deployment) (err error) {
 	switch {
+	case o.output == "" && o.contract != "":
+		_, err = fmt.Fprintf(o.Out, "%s contract/%s created%s\n", d.Target, o.contract, o.dryRun.suffix())
+		return err
 	case o.output == "":
 		_, err = fmt.Fprintf(o.Out, "%s created%s\n", d.Target, o.dryRun.suffix())
 		return err
@@ -256,14 +308,14 @@ func (o *createOptions) printResult(d *client.Deployment) (err error) {
 func (o *createOptions) printAccess(d *client.Deployment, args string) {
 	for i := range d.Status.Guests {
 		for _, e := range d.Status.Guests[i].Endpoints {
-			if e.Name != sshEndpoint {
+			if e.Name != sshEndpoint && d.Status.Guests[i].Contract == o.contractName() {
 				fmt.Fprintf(o.Out, "The port %s is reachable at %s.\n", e.Name, addressCell(e))
 			}
 		}
 	}
-	if c := d.Declared(client.GuestContract); c != nil && c.Data != nil {
+	if c := d.Declared(o.contractName()); c != nil && c.Data != nil {
 		fmt.Fprintf(o.Out, "Only %s is backed up.\n", strings.Join(c.Data.Paths, ", "))
-		if len(d.Spec.Checks) == 0 {
+		if len(o.checks) == 0 {
 			fmt.Fprintln(o.hints(), "Add a check (--check, or spec.checks), so that a move keeps the old guest until the service works in the new one.")
 		}
 	}

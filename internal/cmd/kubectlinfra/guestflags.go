@@ -21,22 +21,39 @@ const defaultReadyTimeout = 10 * time.Minute
 
 // guestFlags contains the flags that `kubectl infra run` and `kubectl infra create` share.
 type guestFlags struct {
-	image, userData      string
-	cpu, memory, storage resource.QuantityValue
-	bidders              []string
-	timeout              time.Duration
-	quiet                bool
+	sizeFlags
+	image, userData string
+	bidders         []string
+	timeout         time.Duration
+	quiet           bool
 }
 
 func (o *guestFlags) addFlags(flags *pflag.FlagSet, timeoutHelp string) {
 	flags.StringVar(&o.image, "image", "", "Name of the image in the bidder's offering. Defaults to the bidder's first image.")
-	flags.Var(&o.cpu, "cpu", "Number of cores. By default, the bidder chooses.")
-	flags.Var(&o.memory, "memory", "Memory, such as 2Gi. By default, the bidder chooses.")
-	flags.Var(&o.storage, "storage", "Size of the disk, such as 20Gi. By default, the bidder chooses.")
+	o.addSizeFlags(flags, "By default, the bidder chooses.")
 	flags.StringSliceVar(&o.bidders, "bidder", nil, "Accounts (handles or DIDs) that may host the guest. Defaults to those that the installation allows.")
 	flags.StringVar(&o.userData, "user-data", "", "File with a cloud-config or a script that the guest applies at its first start.")
 	flags.DurationVar(&o.timeout, "timeout", defaultReadyTimeout, timeoutHelp)
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
+}
+
+// sizeFlags contains the flags for the size of a guest.
+type sizeFlags struct{ cpu, memory, storage resource.QuantityValue }
+
+func (o *sizeFlags) addSizeFlags(flags *pflag.FlagSet, defaultHelp string) {
+	flags.Var(&o.cpu, "cpu", "Number of cores. "+defaultHelp)
+	flags.Var(&o.memory, "memory", "Memory, such as 2Gi. "+defaultHelp)
+	flags.Var(&o.storage, "storage", "Size of the disk, such as 20Gi. "+defaultHelp)
+}
+
+func (o *sizeFlags) resources(cmd *cobra.Command) v1alpha1.ComputeResources {
+	given := func(flag string, value *resource.QuantityValue) *resource.Quantity {
+		if !cmd.Flags().Changed(flag) {
+			return nil
+		}
+		return &value.Quantity
+	}
+	return v1alpha1.ComputeResources{CPU: given("cpu", &o.cpu), Memory: given("memory", &o.memory), Storage: given("storage", &o.storage)}
 }
 
 func checkTTL(cmd *cobra.Command, ttl time.Duration) error {
@@ -68,13 +85,7 @@ func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (client.Gu
 	if o.userData != "" && guest.UserData == "" {
 		fmt.Fprintf(s.Err, "Warning: --user-data %q is empty, so the guest gets no user data; specify a cloud-config or a script, or omit the flag\n", o.userData)
 	}
-	given := func(flag string, value *resource.QuantityValue) *resource.Quantity {
-		if !cmd.Flags().Changed(flag) {
-			return nil
-		}
-		return &value.Quantity
-	}
-	guest.Resources = v1alpha1.ComputeResources{CPU: given("cpu", &o.cpu), Memory: given("memory", &o.memory), Storage: given("storage", &o.storage)}
+	guest.Resources = o.resources(cmd)
 	return guest, nil
 }
 

@@ -94,7 +94,7 @@ func newRoot(s Streams) *cobra.Command {
 		{"Guest lifecycle commands", []*cobra.Command{
 			newStart(f, s), newStop(f, s), newRestart(f, s), newRequest(f, s), newRelease(f, s), newStage(f, s), newUndelete(f, s),
 		}},
-		{"Data commands", []*cobra.Command{newBackup(f, s), newBackups(f, s), newRestore(f, s), newMove(f, s)}},
+		{"Data commands", []*cobra.Command{newBackup(f, s), newBackups(f, s), newRestore(f, s), newMove(f, s), newResize(f, s)}},
 		{"Web service commands", []*cobra.Command{newExpose(f, s), newShare(f, s)}},
 		{"File transfer and SSH commands", []*cobra.Command{newSCP(f, s), newSFTP(f, s), newSSHConfig(f, s), newSSHPrepare(f)}},
 		{"Account and record commands", []*cobra.Command{newLogin(f, s), newOAuthClient(f, s), newRecord(f, s), newAgree(f, s)}},

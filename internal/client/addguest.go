@@ -1,0 +1,97 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// ParseConnection parses a connection of the form CONTRACT:PORT or CONTRACT:PORT:LOCALPORT.
+func ParseConnection(from, text string) (v1alpha1.Connection, error) {
+	parts := strings.Split(strings.TrimSpace(text), ":")
+	invalid := fmt.Errorf("%q: specify another contract and its port, and optionally a local port, as in db:5432 or db:5432:15432", text)
+	if len(parts) < 2 || len(parts) > 3 || parts[0] == "" {
+		return v1alpha1.Connection{}, invalid
+	}
+	var ports [2]int32
+	for i, part := range parts[1:] {
+		number, err := strconv.ParseUint(part, 10, 16)
+		if err != nil || number == 0 {
+			return v1alpha1.Connection{}, invalid
+		}
+		ports[i] = int32(number)
+	}
+	return v1alpha1.Connection{From: from, To: strings.TrimSuffix(parts[0], ".internal"), Port: ports[0], LocalPort: ports[1]}, nil
+}
+
+// AddGuest adds the only contract of d, and its entries, to the Infra with d's name. It returns that Infra.
+func (c *Client) AddGuest(ctx context.Context, d *Deployment, serverDryRun bool) (result *Deployment, err error) {
+	o, contract := metav1.PatchOptions{FieldManager: "kubectl-infra"}, d.Spec.Contracts[0]
+	if serverDryRun {
+		o.DryRun = []string{metav1.DryRunAll}
+	}
+	err = retry.RetryOnConflict(conflicts, func() error {
+		old, err := c.Deployment(ctx, d.Target)
+		if err != nil {
+			return err
+		}
+		if err := old.checkAddition(contract.Name, d.Spec.Private == nil); err != nil {
+			return err
+		}
+		edited := AsDeployment(old.Object.DeepCopyObject())
+		spec := edited.Spec
+		spec.Contracts = append(spec.Contracts, contract)
+		spec.Secrets = restoreEntries(spec.Secrets, d.Spec.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == contract.Name })
+		spec.Backups = restoreEntries(spec.Backups, d.Spec.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == contract.Name })
+		spec.Checks = restoreEntries(spec.Checks, d.Spec.Checks, func(e v1alpha1.Check) bool { return e.Contract == contract.Name })
+		spec.Connections = restoreEntries(spec.Connections, d.Spec.Connections, func(e v1alpha1.Connection) bool { return e.From == contract.Name })
+		patch, err := diff(old, edited)
+		if err != nil {
+			return err
+		}
+		patched, err := c.Patch(ctx, d.Target, patch, o)
+		if err == nil {
+			result = AsDeployment(patched)
+		}
+		return err
+	})
+	return result, err
+}
+
+func (d *Deployment) checkAddition(contract string, public bool) error {
+	switch {
+	case d.Meta.DeletionTimestamp != nil:
+		return fmt.Errorf("%s is still being deleted: choose another name, or first run kubectl infra wait %s --for=delete", d.Describe(), d.Name)
+	case d.Declared(contract) != nil:
+		return fmt.Errorf("%s already has the contract %s: choose another name, or first run kubectl infra delete %s/%[2]s", d.Describe(), contract, d.Name)
+	case d.Spec.Record != nil && !public:
+		return fmt.Errorf("%s is public, so anyone could read the new contract and its user data: to accept that, add --public", d.Describe())
+	case d.Spec.Record == nil && public:
+		return fmt.Errorf("%s is private: omit --public", d.Describe())
+	}
+	return nil
+}
+
+// AwaitContractReady waits until one guest of a deployment is ready, whatever the state of the others.
+func (c *Client) AwaitContractReady(ctx context.Context, g DeclaredGuest, o *DataOptions) (*Deployment, error) {
+	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
+		progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
+		if err != nil || !progress.ready {
+			return progress, err
+		}
+		if first(p.Deployment.Status.Contracts, func(s v1alpha1.ContractStatus) bool { return s.Name == g.Contract }).Phase != v1alpha1.ContractPhaseDeployed {
+			return Progress{Step: "Applying the user data"}, nil
+		}
+		return startOf(p.current)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p.Deployment, nil
+}

@@ -1,0 +1,38 @@
+package kubectlinfra
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// newResize returns `kubectl infra resize`.
+func newResize(f *factory, s Streams) *cobra.Command {
+	m, size := &dataCommand{Streams: s}, &sizeFlags{}
+	cmd := &cobra.Command{
+		Use:        "resize (NAME | TYPE/NAME) [CONTRACT] [--cpu CORES] [--memory SIZE] [--storage SIZE]",
+		SuggestFor: []string{"scale"},
+		Short:      "Replace a guest with a larger or smaller one",
+		Long: "Replace a guest with a larger or smaller one. The command first says what the guest loses, and requires replace: OnChange. " +
+			"Only the directories in data.paths are moved. To cancel a resize, use kubectl infra move --abort.",
+		Example: "  kubectl infra resize db --memory 4Gi\n  kubectl infra resize shop/db --cpu 2 --stop-first",
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			if size.resources(cmd) == (v1alpha1.ComputeResources{}) {
+				return usage(cmd, "specify the new size with --cpu, --memory or --storage")
+			}
+			return nil
+		},
+	}
+	size.addSizeFlags(cmd.Flags(), "By default, the contract keeps its value.")
+	m.addMoveFlags(cmd)
+	return m.complete(cmd, f, func(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions) error {
+		result, err := c.Resize(ctx, g, size.resources(cmd), o)
+		if err != nil {
+			return err
+		}
+		return m.printResult(result, g.Contract, "resized", "resize requested")
+	})
+}
