@@ -224,7 +224,8 @@ E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
 e2e: $(if $(filter ./test/console ./internal/testutil/testbrowser,$(E2E_PKGS)),$(BROWSER))
 e2e: $(if $(filter ./test/webapps,$(E2E_PKGS)),needs-webapps $(BROWSER) $(WEBAPPS) $(VITE))
 e2e: $(if $(filter ./internal/backup/% ./test/e2e/backups,$(E2E_PKGS)),needs-test bin/weed)
-e2e: $(if $(filter ./test/services ./internal/provider/qemu%,$(E2E_PKGS)),needs-qemu $(SERVICE_IMAGES))
+e2e: $(if $(filter ./test/standalone,$(E2E_PKGS)),bin/miniflux.app)
+e2e: $(if $(filter ./test/services ./test/standalone ./internal/provider/qemu%,$(E2E_PKGS)),needs-qemu $(SERVICE_IMAGES))
 e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(filter-out ./internal/backup/%,$(E2E_PKGS))),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
 	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
 endif
@@ -275,7 +276,7 @@ e2e-services: needs-qemu build bin/kubectl $(SERVICE_IMAGES) ## Move, resize, ro
 	$(E2E_TEST) -timeout 90m ./test/services
 
 .PHONY: e2e-standalone
-e2e-standalone: needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kubectl bin/nfpm bin/machine/initrd bin/machine/cloud.qcow2 $(REFERENCE_PDS) ## Run the tutorial behind NAT, log in with OAuth, and install the package (requires root)
+e2e-standalone: needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kubectl bin/nfpm bin/miniflux.app bin/machine/initrd $(SERVICE_IMAGES) $(REFERENCE_PDS) ## Run the tutorial and the Miniflux recipe behind NAT, log in with OAuth, and install the package (requires root)
 	$(E2E_TEST) -timeout 60m ./test/standalone
 
 # The node has no external network, so `go list` downloads the tests' modules first.
@@ -381,6 +382,10 @@ verify-monitoring: bin/golangci-lint ## Test the alert rules, and check that the
 bin/golangci-lint: hack/tools/go.mod hack/tools/go.sum
 	@mkdir -p bin
 	cd hack/tools && $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/golangci/golangci-lint/v2/cmd/golangci-lint $(CURDIR)/$@
+
+# The version must equal the one in examples/miniflux.yaml.
+bin/miniflux.app:
+	GOBIN=$(CURDIR)/bin $(GO) install -ldflags '-s -w' miniflux.app/v2@v2.3.5
 
 bin/govulncheck:
 	GOBIN=$(CURDIR)/bin $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.10.0
