@@ -56,7 +56,7 @@ func writeReport(path string) error {
 	var errs []error
 	for _, s := range []*measure.Section{
 		marketSection(), accountsSection(), machinesSection(), againstPDS, deploymentsSection(), guestsSection(), checksSection(), hostingSection(),
-		relaySection(), workspacesSection(), storeSection(), backupsSection(), namesSection(), consoleSection(), notificationsSection(),
+		relaySection(), workspacesSection(), storeSection(), backupsSection(), namesSection(), connectionsSection(), consoleSection(), notificationsSection(),
 	} {
 		if len(s.Rows) > 0 {
 			errs = append(errs, measure.Report(path, machine, s))

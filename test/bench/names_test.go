@@ -144,7 +144,7 @@ func BenchmarkNames(b *testing.B) {
 	stop()
 	row(fmt.Sprintf("Small request beside %d stalled downloads", stalledDownloads), "without them", append(beside, alone...),
 		"≤ 2", "all streams share one SSH connection, but each has its own window")
-	row("Takeover to first response", "one SSH login", measure.Turns(b, 1, takeovers, e.takeOver(gateway), e.logIn),
+	row("Takeover to first response", "one SSH login", measure.Turns(b, 1, takeovers, e.takeOver(gateway.get), e.logIn),
 		"≤ 2", "a certificate from the API, the SSH handshake, and one request")
 }
 
@@ -165,9 +165,9 @@ func (s *site) stall(b *testing.B, gateway entrance) (stop func()) {
 
 // takeOver replaces the guest. The time runs from the watch event that names the new guest until
 // that guest answers. The old guest's answers are recognized by their connection to the site.
-func (e *env) takeOver(gateway entrance) measure.Side {
+func (e *env) takeOver(get func(context.Context, int) (string, error)) measure.Side {
 	return func(ctx context.Context, i int) (time.Duration, error) {
-		oldPeer, err := gateway.get(ctx, smallBytes)
+		oldPeer, err := get(ctx, smallBytes)
 		if err != nil {
 			return 0, err
 		}
@@ -190,7 +190,7 @@ func (e *env) takeOver(gateway entrance) measure.Side {
 			}
 		}
 		for begin := time.Now(); ; {
-			peer, err := gateway.get(ctx, smallBytes)
+			peer, err := get(ctx, smallBytes)
 			if ctx.Err() != nil || err == nil && peer != oldPeer {
 				return time.Since(begin), err
 			}

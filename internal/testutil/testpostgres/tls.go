@@ -15,11 +15,6 @@ import (
 // server's certificate and key files.
 func (s *Server) Secure(t testing.TB, cert, key string) (address string) {
 	t.Helper()
-	address, err := testport.Free()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Stop(syscall.SIGINT)
 	hba := "local all all trust\nhostssl all all 127.0.0.1/32 scram-sha-256\n"
 	if err := os.WriteFile(filepath.Join(s.data(), "pg_hba.conf"), []byte(hba), 0o600); err != nil {
 		t.Fatal(err)
@@ -27,9 +22,20 @@ func (s *Server) Secure(t testing.TB, cert, key string) (address string) {
 	for name, from := range map[string]string{"server.crt": cert, "server.key": key} {
 		s.writePrivate(t, filepath.Join(s.data(), name), from)
 	}
+	return s.ListenTCP(t, "ssl=on")
+}
+
+// ListenTCP restarts the server on a free TCP port with further settings, and returns its address.
+func (s *Server) ListenTCP(t testing.TB, settings ...string) (address string) {
+	t.Helper()
+	address, err := testport.Free()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Stop(syscall.SIGINT)
 	host, port, _ := strings.Cut(address, ":")
 	s.port = port
-	if err := s.Start("ssl=on", "listen_addresses="+host); err != nil {
+	if err := s.Start(append(settings, "listen_addresses="+host)...); err != nil {
 		t.Fatal(err)
 	}
 	return address
