@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-76eea1f5.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-b3eb49dc.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-3c2966db.infras.socialweb.computer
+    schema: v1alpha1-5bae0f7c.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

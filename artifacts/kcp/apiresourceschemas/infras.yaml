@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-3c2966db.infras.socialweb.computer
+  name: v1alpha1-5bae0f7c.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -40,6 +40,55 @@ spec:
           description: spec is the desired state. Its description and contracts are
             the declaration and are published in the record.
           properties:
+            approvals:
+              description: approvals records who may receive new SSH keys, connections
+                and Secrets. The server maintains it, so omit it from your manifests.
+                This field is never published.
+              items:
+                description: ContractApproval records what users have approved for
+                  the guests of one contract, so that an edit of the record cannot
+                  grant access. The server and `kubectl infra agree` write it.
+                properties:
+                  connectedGuests:
+                    description: connectedGuests lists the UIDs of up to two existing
+                      ComputeContracts that may also use the connections.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  contract:
+                    description: contract is the name of the contract in spec.contracts.
+                    type: string
+                  recipient:
+                    description: recipient is the fingerprint, as in spec.secrets,
+                      of the guests that may use the contract's connections. While
+                      it does not match, the contract gets no new guest.
+                    type: string
+                  secretGuests:
+                    description: secretGuests lists the UIDs of up to two ComputeContracts
+                      that receive the contract's Secret, although they were not requested
+                      with it.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  sshKeys:
+                    additionalProperties:
+                      description: MicroTime is version of Time with microsecond level
+                        precision.
+                      format: date-time
+                      type: string
+                    description: sshKeys has the time at which a user who may log
+                      in added each key, by the key's digest. Only such a key is added
+                      to a running guest.
+                    type: object
+                required:
+                - contract
+                type: object
+              type: array
+              x-kubernetes-list-map-keys:
+              - contract
+              x-kubernetes-list-type: map
             backups:
               description: backups has an entry for each contract with data. Without
                 its entry, such a contract gets no guest. Only an Infra supports this
@@ -188,6 +237,39 @@ spec:
                       most 60. The default is 5.
                     format: int32
                     type: integer
+                type: object
+              type: array
+              x-kubernetes-list-type: atomic
+            connections:
+              description: connections lists up to 128 private connections between
+                the guests. To change them, you need the same permission as for a
+                route. This field is never published, and a change replaces no guest.
+              items:
+                description: Connection lets the programs of one guest reach a loopback
+                  port of another guest, at the host name TO.internal. The connection
+                  is encrypted, and follows the guests when they move.
+                properties:
+                  from:
+                    description: from is the contract whose guest connects.
+                    type: string
+                  localPort:
+                    description: localPort is the port of TO.internal. It defaults
+                      to port. Set it if the connecting guest has a server of its
+                      own on that port.
+                    format: int32
+                    type: integer
+                  port:
+                    description: port is the TCP port on which the service listens,
+                      1 to 65535. The contract need not declare it.
+                    format: int32
+                    type: integer
+                  to:
+                    description: to is the contract whose guest has the service.
+                    type: string
+                required:
+                - from
+                - port
+                - to
                 type: object
               type: array
               x-kubernetes-list-type: atomic
@@ -426,7 +508,9 @@ spec:
                   sshAuthorizedKeys:
                     description: sshAuthorizedKeys lists the public keys that can
                       log in to the guest, in authorized_keys format. At most 64 keys
-                      are allowed, each at most 8192 bytes.
+                      are allowed, each at most 8192 bytes. A removal applies to the
+                      running guest at once. So does an addition by a user who may
+                      log in.
                     items:
                       type: string
                     type: array
