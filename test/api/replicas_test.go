@@ -48,6 +48,7 @@ func TestTwoReplicas(t *testing.T) {
 					case r.status == http.StatusOK:
 						return nil
 					case r.status == http.StatusGatewayTimeout && time.Now().Before(end): // Contended writes can time out on a slow machine.
+					case r.status == http.StatusTooManyRequests && time.Now().Before(end): // Nothing was written, and every client retries.
 					default:
 						return fmt.Errorf("label: %d %s", r.status, r.body)
 					}
