@@ -171,10 +171,10 @@ func TestDatabaseOutlivesItsHostsAndTheStore(t *testing.T) {
 	w.backUp("web", g)
 
 	t.Log("read the backups with restic")
-	// The repository keeps the password of the imported key, which follows the new installation's password.
+	// The repository keeps the password of the imported key, so the command must print only that one.
 	passwords := strings.Fields(w.Run(t, "infra", "backups", "web", "front", "--print-password"))
-	require.Len(t, passwords, 2)
-	restic := testrestic.Repository{Location: filepath.Join(backups, "default", "web", "front"), Password: passwords[1]}
+	require.Len(t, passwords, 1)
+	restic := testrestic.Repository{Location: filepath.Join(backups, "default", "web", "front"), Password: passwords[0]}
 	restic.Check(t)
 	require.Contains(t, w.shell(postgresPrograms(t)+"/pg_controldata "+restic.Restore(t, id)+"/var/lib/postgresql/data"), "in production")
 }
