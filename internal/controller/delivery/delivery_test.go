@@ -66,6 +66,8 @@ func TestChangedSecret(t *testing.T) {
 		"another one":   {func(w *world) { w.d.Spec.Secrets[0].SecretRef.Name = "other" }, "first", v1alpha1.ReasonNotApproved},
 		"unlisted host": {func(w *world) { w.web.Status.Winner = "did:web:stranger.example.com" }, "first", v1alpha1.ReasonNotApproved},
 		"edited record": {func(w *world) { w.d.Spec.Contracts[0].BidderDIDs = []string{friend} }, "first", v1alpha1.ReasonNotApproved},
+		"owner removed": {func(w *world) { w.d, w.web.OwnerReferences = nil, nil }, "first", v1alpha1.ReasonNotApproved},
+		"never owned":   {func(w *world) { w.d, w.web.OwnerReferences, w.web.Labels = nil, nil, nil }, "second", ""},
 		"fenced":        {func(w *world) { w.web.Status.Data = &v1alpha1.GuestDataStatus{FenceID: "1"} }, "first", ""},
 		"old agent":     {func(w *world) { w.web.old = true }, "first", v1alpha1.ReasonAgentTooOld},
 		"unreachable":   {func(w *world) { w.web.down = true }, "first", v1alpha1.ReasonNotDelivered},

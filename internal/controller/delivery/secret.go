@@ -33,7 +33,8 @@ type secretRead struct {
 
 // secretFor returns nil if the guest keeps its files. The deployment may be nil.
 func (r *reconciler) secretFor(ctx context.Context, m *memory, c *v1alpha1.ComputeContract, d *lifecycle.Deployment) item {
-	ref, allowed := c.Spec.SecretsRef, true
+	// A guest that has lost its owner reference has no deployment that still binds the Secret.
+	ref, allowed := c.Spec.SecretsRef, c.Labels[v1alpha1.LabelContract] == ""
 	if d != nil {
 		ref, allowed = d.SecretFor(c, r.bidders())
 	}
