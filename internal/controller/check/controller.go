@@ -8,10 +8,8 @@ package check
 
 import (
 	"context"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -25,11 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
-const (
-	fieldManager = "infra-check"
-	// writeTimeout limits a write of the status, because a fence waits for the next reconcile.
-	writeTimeout = 10 * time.Second
-)
+const fieldManager = "infra-check"
 
 // Config configures a Controller.
 type Config struct {
@@ -43,12 +37,7 @@ type Config struct {
 	Locks *guestlock.Table
 }
 
-// key identifies a ComputeContract. Its namespace is the workspace.
-type key cache.ObjectName
-
-func (key) GetKind() string        { return "ComputeContract" }
-func (k key) GetNamespace() string { return k.Namespace }
-func (k key) GetName() string      { return k.Name }
+type key = framework.ContractKey
 
 // Controller runs the checks of a server's ComputeContracts.
 type Controller struct {
@@ -123,15 +112,7 @@ func (c *Controller) contract(k key) *v1alpha1.ComputeContract {
 }
 
 func (c *Controller) updateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
-	api, err := c.login.Contracts.Socialweb(framework.WorkspaceOf(cc))
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
-	cc.ObjectMeta = framework.WithoutNamespace(cc.ObjectMeta)
-	_, err = api.ComputeContracts().UpdateStatus(ctx, cc, metav1.UpdateOptions{FieldManager: fieldManager})
-	return err
+	return c.login.Contracts.UpdateContractStatus(ctx, cc, fieldManager)
 }
 
 func (c *Controller) dial(ctx context.Context, cc *v1alpha1.ComputeContract) (Guest, error) {

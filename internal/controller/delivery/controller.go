@@ -50,12 +50,7 @@ type Config struct {
 	Bidders func() []string
 }
 
-// key identifies a ComputeContract. Its namespace is the workspace.
-type key cache.ObjectName
-
-func (key) GetKind() string        { return "ComputeContract" }
-func (k key) GetNamespace() string { return k.Namespace }
-func (k key) GetName() string      { return k.Name }
+type key = framework.ContractKey
 
 // Controller delivers changes to the guests of a server's ComputeContracts.
 type Controller struct {
@@ -182,13 +177,7 @@ func (c *Controller) guests(d *lifecycle.Deployment) []any {
 }
 
 func (c *Controller) updateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
-	api, err := c.login.Contracts.Socialweb(framework.WorkspaceOf(cc))
-	if err != nil {
-		return err
-	}
-	cc.ObjectMeta = framework.WithoutNamespace(cc.ObjectMeta)
-	_, err = api.ComputeContracts().UpdateStatus(ctx, cc, metav1.UpdateOptions{FieldManager: fieldManager})
-	return err
+	return c.login.Contracts.UpdateContractStatus(ctx, cc, fieldManager)
 }
 
 func (c *Controller) dial(ctx context.Context, cc *v1alpha1.ComputeContract) (agent, error) {
