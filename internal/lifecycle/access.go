@@ -3,6 +3,8 @@ package lifecycle
 import (
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -71,4 +73,22 @@ func updatedInPlace(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeCon
 	original := *c
 	original.SSHAuthorizedKeys = cc.Spec.SSHAuthorizedKeys
 	return upToDate(d, &original, cc)
+}
+
+// failedConnection returns the condition of a guest that reports a broken connection, or nil.
+func (r result) failedConnection() *metav1.Condition {
+	if c := r.condition(v1alpha1.ConditionConnectionsCurrent, metav1.ConditionFalse); c != nil && c.Reason == v1alpha1.ReasonConnectionFailed {
+		return c
+	}
+	return nil
+}
+
+// undelivered returns the condition of a guest that has not confirmed a change of its keys or connections, or nil.
+func (r result) undelivered() *metav1.Condition {
+	for _, kind := range []string{v1alpha1.ConditionKeysCurrent, v1alpha1.ConditionConnectionsCurrent} {
+		if c := r.condition(kind, metav1.ConditionFalse); c != nil && c.Reason == v1alpha1.ReasonNotDelivered {
+			return c
+		}
+	}
+	return nil
 }

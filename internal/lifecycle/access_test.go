@@ -45,3 +45,15 @@ func TestChangedKeysDoNotRestartAnAbortedMove(t *testing.T) {
 	next.Status.Phase = v1alpha1.ComputeReleased
 	w.expect("guests: Active, deleted; move: MoveAborted")
 }
+
+func TestFailedDeliveryIsNotGreen(t *testing.T) {
+	w := servingWorld(t)
+	w.set(w.guests[0], v1alpha1.ConditionKeysCurrent, metav1.ConditionFalse, v1alpha1.ReasonNotDelivered)
+	w.settle()
+	require.Equal(t, v1alpha1.ReasonNotDelivered, w.condition("Reconciling").Reason)
+	require.Equal(t, metav1.ConditionTrue, w.condition(v1alpha1.ConditionReady).Status, "the guest still serves")
+
+	w.set(w.guests[0], v1alpha1.ConditionConnectionsCurrent, metav1.ConditionFalse, v1alpha1.ReasonConnectionFailed)
+	w.settle()
+	require.Equal(t, v1alpha1.ReasonConnectionFailed, w.condition(v1alpha1.ConditionReady).Reason)
+}

@@ -94,7 +94,7 @@ func (o *Observed) setSecretsAgreed(out *[]metav1.Condition, set func(kind strin
 	if slices.ContainsFunc(results, connections) {
 		what += " or connections"
 	}
-	secret := func(r result) bool { return r.withheld && d.secretWithheld(r.name) }
+	secret := func(r result) bool { return (r.withheld || r.current != nil) && d.secretWithheld(r.name) }
 	withheld := namesOf(results, func(r result) bool { return secret(r) || backups(r) || connections(r) })
 	if withheld == "" {
 		meta.RemoveStatusCondition(out, v1alpha1.ConditionSecretsAgreed)
@@ -150,6 +150,7 @@ func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInf
 	powerReason, powerMessage := describeProblems(results, result.powerProblem)
 	bootReason, bootMessage := notBooted.describe(results)
 	unavailable := worst(results, result.dataUnavailable)
+	disconnected := worst(results, result.failedConnection)
 	unmet := worst(results, func(r result) *metav1.Condition { return r.unmetChecks })
 	switch {
 	case o.onHold():
@@ -165,6 +166,8 @@ func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInf
 		return false, unavailable.Reason, "these guests do not serve their data: " + unavailable.Message
 	case powerReason != "":
 		return false, powerReason, "these guests are not in the requested power state: " + powerMessage
+	case disconnected != nil:
+		return false, disconnected.Reason, "these guests cannot use their connections: " + disconnected.Message
 	case unmet != nil:
 		return false, unmet.Reason, "these guests do not pass their checks: " + unmet.Message
 	case meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):

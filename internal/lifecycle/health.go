@@ -136,6 +136,7 @@ func progressOf(cc *v1alpha1.ComputeContract) string {
 func (o *Observed) guestHealth(r result) health.Verdict {
 	powerReason, _ := describeProblems([]result{r}, result.powerProblem)
 	bootReason, _ := notBooted.describe([]result{r})
+	delivery := cmp.Or(r.failedConnection(), r.undelivered())
 	switch {
 	case r.configured == metav1.ConditionFalse:
 		return health.Stalled(v1alpha1.ReasonUserDataFailed, "the user data was not applied: "+r.missing)
@@ -147,6 +148,8 @@ func (o *Observed) guestHealth(r result) health.Verdict {
 		return health.Reconciling(v1alpha1.ReasonGuestUnreachable, "the guest does not answer SSH")
 	case bootReason != "":
 		return health.Stalled(bootReason, r.condition(notBooted.kind, notBooted.status).Message)
+	case delivery != nil:
+		return health.Reconciling(delivery.Reason, delivery.Message)
 	case r.unmetChecks != nil:
 		return health.Reconciling(r.unmetChecks.Reason, r.unmetChecks.Message)
 	case o.userDataDeadline(r).After(o.Now):
