@@ -70,11 +70,11 @@ func constantsWithPrefix(t *testing.T, file string, prefixes ...string) map[stri
 	return out
 }
 
-// docs/api.md must mention every kind, condition type, label, annotation and finalizer, because
+// docs/reference/api.md must mention every kind, condition type, label, annotation and finalizer, because
 // kubectl explain does not list them. TestExplainDescribesEveryField covers the fields.
 func TestAPIDocumentListsKindsConditionsAndLabels(t *testing.T) {
 	t.Parallel()
-	b, err := os.ReadFile(filepath.Join("..", "..", "docs", "api.md"))
+	b, err := os.ReadFile(filepath.Join("..", "..", "docs", "reference", "api.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestAPIDocumentListsKindsConditionsAndLabels(t *testing.T) {
 	}
 	for name, what := range names {
 		if !regexp.MustCompile(`(^|\W)` + regexp.QuoteMeta(name) + `(\W|$)`).Match(b) {
-			t.Errorf("docs/api.md does not mention %s (%s)", name, what)
+			t.Errorf("docs/reference/api.md does not mention %s (%s)", name, what)
 		}
 	}
 }

@@ -165,7 +165,7 @@ func newFloor(b *testing.B, two *twoInstallations) *floor {
 	return f
 }
 
-// replay makes the PDS calls that docs/market.md describes, one after another. It also starts a
+// replay makes the PDS calls that docs/reference/market.md describes, one after another. It also starts a
 // guest and logs in once.
 func (f *floor) replay(ctx context.Context, i int) error {
 	rkey := strconv.Itoa(i)

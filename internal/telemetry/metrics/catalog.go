@@ -12,7 +12,7 @@ import (
 // namespace is the prefix of every metric name.
 const namespace = "infra_apiserver"
 
-// Entry describes a metric for docs/metrics.md.
+// Entry describes a metric for docs/reference/metrics.md.
 type Entry struct {
 	// Name is the metric's full name.
 	Name string

@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "regenerate docs/metrics.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/metrics.md")
 
-const docs = "../../../docs/metrics.md"
+const docs = "../../../docs/reference/metrics.md"
 
-// table returns the generated table of docs/metrics.md.
+// table returns the generated table of docs/reference/metrics.md.
 func table() string {
 	var b strings.Builder
 	b.WriteString("| name | type | labels | meaning |\n|---|---|---|---|\n")
@@ -26,7 +26,7 @@ func table() string {
 	return b.String()
 }
 
-// TestDocs checks that docs/metrics.md lists exactly the registered metrics. The flag -update
+// TestDocs checks that docs/reference/metrics.md lists exactly the registered metrics. The flag -update
 // regenerates it.
 func TestDocs(t *testing.T) {
 	const begin, end = "<!-- metrics: written by go test ./internal/telemetry/metrics -update -->\n", "<!-- end -->\n"
