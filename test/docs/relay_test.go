@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTutorialShowsTheRelayScriptThatSetupPrints(t *testing.T) {
-	page, err := os.ReadFile("../../docs/tutorial.md")
+func TestRelayPageShowsTheScriptThatSetupPrints(t *testing.T) {
+	page, err := os.ReadFile("../../docs/relay.md")
 	require.NoError(t, err)
 	script, err := os.ReadFile("../../internal/relay/prepare.txt")
 	require.NoError(t, err)

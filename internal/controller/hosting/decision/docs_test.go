@@ -14,9 +14,9 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the codes in docs/hosting.md again")
+var update = flag.Bool("update", false, "write the codes in docs/reference/hosting.md again")
 
-const docs = "../../../../docs/hosting.md"
+const docs = "../../../../docs/reference/hosting.md"
 
 // codes returns the sorted values of the Code constants in package provider.
 func codes(t *testing.T) (out []string) {
