@@ -42,17 +42,20 @@ func Check(data []byte, hasCloudInit bool) []string {
 		warnings = append(warnings, "the guest will fail to apply a part of it: "+problem)
 	}
 	for _, what := range first(full.ignored) {
-		warnings = append(warnings, "cloud-init ignores "+what)
+		warnings = append(warnings, "the guest ignores "+what)
 	}
 	agent, err := parse(false)
-	warnings = append(warnings, first(slices.Concat(full.advice, agent.advice))...)
+	warnings = append(warnings, first(slices.Concat(full.advice, without(agent.advice, full.advice)))...)
 	if hasCloudInit || errors.Is(err, errTooLarge) {
 		return warnings
 	}
 	if err != nil {
 		return append(warnings, "a guest without cloud-init will reject it: "+reason(err))
 	}
-	var skipped []string
+	for _, problem := range first(without(agent.plan.Invalid, full.plan.Invalid)) {
+		warnings = append(warnings, "a guest without cloud-init will fail to apply a part of it: "+problem)
+	}
+	skipped := without(agent.ignored, full.ignored)
 	for _, path := range agent.plan.Unsupported {
 		if known, _ := lookUpKey(path); known {
 			skipped = append(skipped, path)
@@ -66,6 +69,10 @@ func Check(data []byte, hasCloudInit bool) []string {
 		warnings = append(warnings, "a guest without cloud-init ignores "+list+": use a virtual machine with a cloud image, or runcmd")
 	}
 	return warnings
+}
+
+func without(list, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(others, s) })
 }
 
 func first(list []string) []string { return list[:min(len(list), maxFindings)] }

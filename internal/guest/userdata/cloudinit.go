@@ -36,11 +36,7 @@ var agentKeys = []string{"bootcmd", "runcmd", "final_message", "power_state"}
 // scripts, final message and power state. Plan.CloudInit contains everything else.
 func ParseForCloudInit(data []byte) (*Plan, error) {
 	p := &parser{cloudInit: true, unread: map[string]string{}}
-	plan, err := p.parse(data)
-	for _, what := range p.ignored {
-		p.unsupported("%s", what)
-	}
-	return plan, err
+	return p.parseForGuest(data)
 }
 
 // ParseRendered returns the agent's steps for user data that only cloud-init can read; see
@@ -88,11 +84,9 @@ func (p *parser) delegate() error {
 	if p.opaque {
 		plan.Scripts, own = nil, nil
 	}
-	for _, e := range own { // in cloud-init, an invalid value fails only its own module
-		p.config = &mapping{entries: []entry{e}}
-		if err := p.skip(p.cloudConfig()); err != nil {
-			return err
-		}
+	p.config = &mapping{entries: own}
+	if err := p.cloudConfig(); err != nil {
+		return err
 	}
 	configuresCloudInit := slices.ContainsFunc(plan.BootCommands, func(c Command) bool { return cloudInitPath.MatchString(c.Text) })
 	if p.opaque || len(others) > 0 || configuresCloudInit {
@@ -103,15 +97,6 @@ func (p *parser) delegate() error {
 		}
 	}
 	plan.QueriesCloudInit = slices.ContainsFunc(p.decoded, func(part decodedPart) bool { return statusCommand.Match(part.text) })
-	if plan.CloudInit != nil || len(plan.Scripts)+len(plan.BootCommands) > 0 || plan.Power != nil || plan.FinalMessage != "" {
-		return nil
-	}
-	if len(plan.Invalid) > 0 {
-		return unusable("%s", plan.Invalid[0])
-	}
-	if len(p.decoded) == 0 && len(p.ignored) > 0 {
-		return unusable("none of its parts has a known type: begin each part with #! or #cloud-config")
-	}
 	return nil
 }
 

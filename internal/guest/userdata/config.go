@@ -16,7 +16,7 @@ func (p *parser) cloudConfig() error {
 	var hostname, fqdn string
 	preferFQDN := false
 
-	err := p.read(p.config, "", fields{
+	known := fields{
 		"hostname":                  setText(&hostname),
 		"fqdn":                      setText(&fqdn),
 		"prefer_fqdn_over_hostname": setBool(&preferFQDN),
@@ -37,11 +37,13 @@ func (p *parser) cloudConfig() error {
 		"runcmd":                    p.runCommands,
 		"final_message":             setText(&plan.FinalMessage),
 		"power_state":               p.power,
-	})
-	if err != nil {
-		return err
 	}
-	return p.names(hostname, fqdn, preferFQDN)
+	for _, e := range p.config.entries { // in cloud-init, an invalid value fails only its own module
+		if err := p.skip(p.read(&mapping{entries: []entry{e}}, "", known)); err != nil {
+			return err
+		}
+	}
+	return p.skip(p.names(hostname, fqdn, preferFQDN))
 }
 
 func ignore(*yaml.Node, string) error { return nil }

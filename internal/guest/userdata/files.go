@@ -61,8 +61,8 @@ func (p *parser) files(node *yaml.Node, path string) error {
 var missingZero = regexp.MustCompile(`^[1-7]?[67][0-7]{2}$`)
 
 // permissions parses a file mode. A string is read as octal. A number follows the rules of YAML
-// 1.1, so 420 is read as decimal. Decimal modes are needed because YAML and JSON libraries write
-// 0644 as 420.
+// 1.1, because YAML and JSON libraries write 0644 as 420. However, a number that matches
+// missingZero is read as octal.
 func (p *parser) permissions(node *yaml.Node, path string) (fs.FileMode, error) {
 	value, err := text(node, path)
 	if err != nil {

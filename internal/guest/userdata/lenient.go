@@ -6,20 +6,19 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 )
 
-// This file relaxes the parser for guests with cloud-init, so that they accept all user data that
-// cloud-init would run.
+// This file relaxes the parser, so that guests accept all user data that cloud-init would run.
 
-// skip handles an error that affects only one part or one key of the user data. If the guest has
-// cloud-init, skip records the error in the plan, because cloud-init would still apply the rest. It
-// returns the error only if the whole user data must be rejected.
+// skip records an error that affects only one part or one key of the user data, because cloud-init
+// would still apply the rest. It returns the error only if the whole user data must be rejected.
 func (p *parser) skip(err error) error {
-	if err == nil || !p.cloudInit || errors.Is(err, errTooLarge) || errors.Is(err, errTooManyNodes) {
+	if err == nil || errors.Is(err, errTooLarge) || errors.Is(err, errTooManyNodes) {
 		return err
 	}
 	if len(p.plan.Invalid) < maxUnsupported {
@@ -30,13 +29,28 @@ func (p *parser) skip(err error) error {
 
 // skipPart is like the skip method, but for an error in the content of a MIME part.
 func (p *parser) skipPart(name string, err error) error {
-	if err == nil || !p.cloudInit || p.depth == 0 {
+	if err == nil || p.depth == 0 {
 		return err
 	}
 	if errors.Is(err, errTooLarge) || errors.Is(err, errTooManyNodes) {
 		return err
 	}
 	return p.skip(unusable("%s: %s", name, reason(err)))
+}
+
+// requireWork returns an error if nothing remains of the user data except for what has been skipped.
+func (p *parser) requireWork() error {
+	rest := p.plan
+	rest.Invalid, rest.Unsupported, rest.QueriesCloudInit = nil, nil, false
+	switch {
+	case !reflect.ValueOf(rest).IsZero():
+		return nil
+	case len(p.plan.Invalid) > 0:
+		return unusable("%s", p.plan.Invalid[0])
+	case len(p.decoded) == 0 && len(p.ignored) > 0:
+		return unusable("none of its parts has a supported type: begin each part with #! or #cloud-config")
+	}
+	return nil
 }
 
 // leaveUnread passes the current part to cloud-init when the agent cannot parse that part.
@@ -72,7 +86,7 @@ func (c *CloudInit) Rejected(config []byte) (problems []string, err error) {
 	return problems, nil
 }
 
-// ignore stores a note about input that cloud-init skips without failing.
+// ignore stores a note about input that is skipped without a failure.
 func (p *parser) ignore(format string, args ...any) {
 	if len(p.ignored) < maxUnsupported {
 		p.ignored = append(p.ignored, fmt.Sprintf(format, args...))
@@ -114,7 +128,7 @@ func closed(body io.Reader, boundary string) io.Reader {
 // Python's notation, so this method does the same.
 func (p *parser) argument(node *yaml.Node, path string) (string, error) {
 	node = resolve(node)
-	if node.Kind == yaml.ScalarNode || len(node.Content) > 0 && !p.cloudInit {
+	if node.Kind == yaml.ScalarNode {
 		return text(node, path)
 	}
 	if len(node.Content) > 0 {

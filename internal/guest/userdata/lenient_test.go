@@ -75,7 +75,7 @@ func TestCheckReportsWhatCloudInitLeavesOut(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, []string{
 		"the guest will fail to apply a part of it: bootcmd, line 2: expected a list",
-		"cloud-init ignores the key in line 3 that line 4 repeats",
+		"the guest ignores the key in line 3 that line 4 repeats",
 	}, Check([]byte("#cloud-config\nbootcmd: a\nruncmd: [a]\nruncmd: [b]"), true))
 }
 
@@ -113,4 +113,20 @@ func TestCloudInitJudgesTheSyntax(t *testing.T) {
 	require.Empty(t, problems)
 	_, err = plan.CloudInit.Rejected([]byte("#cloud-config\n\n---\n{}\n"))
 	require.ErrorContains(t, err, "line 2")
+}
+
+func TestAGuestWithoutCloudInitRunsTheRest(t *testing.T) {
+	t.Parallel()
+	const header, script = "#cloud-config\n", "#!/bin/sh\nscript"
+	for text, want := range map[string]string{
+		header + "runcmd: [a]\nruncmd: [b]":                                    "b IGNORES the key in line 2 that line 3 repeats",
+		header + "write_files: [{content: s3cret}]\nruncmd: [a]":               "a FAILS write_files[0], line 2: path is required",
+		message("text/x-unheard-of", "s3cret", "text/plain", script):           "script IGNORES the part part-001 with its unknown type",
+		message("text/plain", "#cloud-boothook\ns3cret", "text/plain", script): "script IGNORES the part part-001 (#cloud-boothook: put its commands into bootcmd)",
+	} {
+		plan, err := Parse([]byte(text))
+		require.NoError(t, err, text)
+		require.Equal(t, want, summary(plan))
+		require.Len(t, Check([]byte(text), false), 1, "the server warns about %q", text)
+	}
 }

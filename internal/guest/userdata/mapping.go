@@ -33,8 +33,7 @@ func (m *mapping) get(key string) *yaml.Node {
 // maxDepth limits the nesting of YAML merges and of MIME parts.
 const maxDepth = 20
 
-// toMapping converts a node to a mapping, and resolves merge keys (<<). It rejects duplicate keys,
-// because one of the values would be lost silently.
+// toMapping converts a node to a mapping, and resolves merge keys (<<).
 func toMapping(node *yaml.Node, depth int) (*mapping, error) {
 	node = resolve(node)
 	if node.Kind != yaml.MappingNode || depth > maxDepth {
@@ -48,9 +47,6 @@ func toMapping(node *yaml.Node, depth int) (*mapping, error) {
 			return nil, unusable("line %d: expected a key name", key.Line)
 		}
 		if key.Tag != "!!merge" {
-			if m.get(key.Value) != nil {
-				return nil, unusable("line %d: duplicate key", key.Line)
-			}
 			m.set(entry{key.Value, value}, false)
 			continue
 		}
@@ -108,9 +104,7 @@ func (p *parser) merge(text []byte) error {
 	if err := p.budget.spendYAML(top, 0); err != nil {
 		return err
 	}
-	if p.cloudInit {
-		p.dropDuplicates(top)
-	}
+	p.dropDuplicates(top)
 	config, err := toMapping(top, 0)
 	if err != nil {
 		return err

@@ -70,17 +70,12 @@ func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 		return errHeaders
 	}
 	number := p.parts + 1
-	kind, parameters, err := mime.ParseMediaType(headers.Get("Content-Type"))
-	if err != nil && !p.cloudInit && headers.Get("Content-Type") != "" && !errors.Is(err, mime.ErrInvalidMediaParameter) {
-		return unusable("the Content-Type of part %d cannot be parsed", number)
-	}
-	if p.cloudInit && !strings.Contains(kind, "/") { // cloud-init reads an invalid type as text/plain
+	kind, parameters, _ := mime.ParseMediaType(headers.Get("Content-Type"))
+	if !strings.Contains(kind, "/") { // cloud-init reads an invalid type as text/plain
 		kind = ""
 	}
 	if strings.HasPrefix(kind, "multipart/") {
-		if p.cloudInit {
-			body = closed(body, parameters["boundary"])
-		}
+		body = closed(body, parameters["boundary"])
 		return p.multipart(multipart.NewReader(body, parameters["boundary"]))
 	}
 	switch encoding := strings.ToLower(headers.Get("Content-Transfer-Encoding")); encoding {
@@ -89,10 +84,6 @@ func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 		body = base64.NewDecoder(base64.StdEncoding, body)
 	case "quoted-printable":
 		body = quotedprintable.NewReader(body)
-	default:
-		if !p.cloudInit {
-			return unusable("the Content-Transfer-Encoding of part %d is unknown", number)
-		}
 	}
 	content, err := p.budget.readAll(body)
 	if errors.Is(err, io.ErrUnexpectedEOF) {

@@ -44,7 +44,16 @@ var runOnceTypes = []string{"text/x-shellscript-per-instance", "text/x-shellscri
 // Parse parses user data. Its errors wrap ErrUnusable, and never quote values from the user data,
 // which may be secret.
 func Parse(data []byte) (*Plan, error) {
-	return new(parser).parse(data)
+	return new(parser).parseForGuest(data)
+}
+
+// parseForGuest is like parse, but also lists the ignored input in Plan.Unsupported.
+func (p *parser) parseForGuest(data []byte) (*Plan, error) {
+	plan, err := p.parse(data)
+	for _, what := range p.ignored {
+		p.unsupported("%s", what)
+	}
+	return plan, err
 }
 
 func sortScripts(scripts []Script) {
@@ -74,7 +83,7 @@ type parser struct {
 	cloudInit bool // true if the guest has cloud-init
 	opaque    bool // see CloudInit.Opaque
 	decoded   []decodedPart
-	ignored   []string // what cloud-init would ignore without an error
+	ignored   []string // what is skipped without an error
 	// unread maps the names of parts to their syntax errors. It is nil unless cloud-init will read the user data.
 	unread map[string]string
 }
@@ -92,6 +101,9 @@ func (p *parser) parse(data []byte) (*Plan, error) {
 		read = p.delegate
 	}
 	if err := read(); err != nil {
+		return nil, err
+	}
+	if err := p.requireWork(); err != nil {
 		return nil, err
 	}
 	sortScripts(p.plan.Scripts)
@@ -123,19 +135,23 @@ func (p *parser) content(text []byte, mime, name string) error {
 	if slices.Contains(runOnceTypes, mime) {
 		mime = shellScript
 	}
-	if actual, err := kindOf(text, ""); p.cloudInit && mime == shellScript && err == nil { // cloud-init detects the format of such a part from its content
+	if actual, err := kindOf(text, ""); mime == shellScript && err == nil { // cloud-init detects the format of such a part from its content
 		mime = actual.mime
 	}
 	k, err := kindOf(text, mime)
 	if err != nil && p.opaque && mime != "" { // a part handler can define more types
 		k, err = kind{mime: mime}, nil
 	}
-	if p.cloudInit && p.depth > 0 && (err != nil || k.mime == "" || k.mime == upstartJob) {
+	if p.depth > 0 && (err != nil || k.mime == "" || k.mime == upstartJob) {
 		p.ignore("the part %s with its unknown type", name)
 		return nil //nolint:nilerr // cloud-init only warns about such a part
 	}
 	if err != nil {
 		return err
+	}
+	if !p.cloudInit && p.depth > 0 && k.remedy != "" {
+		p.ignore("the part %s (%s: %s)", name, k.name(), k.remedy)
+		return nil
 	}
 	p.decoded = append(p.decoded, decodedPart{mime: k.mime, name: name, mergeHow: p.mergeHow, text: text})
 	switch k.mime {

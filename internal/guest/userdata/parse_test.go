@@ -146,7 +146,7 @@ func encoded(s string) string {
 	return b.String() + text + "\n"
 }
 
-// Invalid user data is rejected as a whole. The error names the problem and does not quote any
+// User data without a usable part is rejected. The error names the problem and does not quote any
 // value.
 func TestUnusable(t *testing.T) {
 	t.Parallel()
@@ -162,7 +162,6 @@ func TestUnusable(t *testing.T) {
 		"#cloud-config\nruncmd:\n - s3cret\n- x":                                     "#cloud-config: yaml: line",
 		"#cloud-config\nruncmd:\n- echo s3cret: x":                                   "runcmd[0], line 3: expected a string; quote it",
 		"#cloud-config\nruncmd: echo s3cret":                                         "runcmd, line 2: expected a list",
-		"#cloud-config\nruncmd: []\nruncmd: [s3cret]":                                "line 3: duplicate key",
 		"#cloud-config\n- s3cret":                                                    "expected a mapping",
 		"#cloud-config\nhostname: s3cret_x y":                                        "hostname",
 		"#cloud-config\nhostname: x\n---\nruncmd: [s3cret]":                          "more than one YAML document",
@@ -171,11 +170,10 @@ func TestUnusable(t *testing.T) {
 		"#cloud-config\nwrite_files:\n- {path: /x, permissions: u=s3cret}":           "write_files[0].permissions",
 		"#cloud-config\nusers:\n- name: s3cret:x":                                    "users[0]",
 		"#cloud-config\npower_state: {mode: s3cret}":                                 "power_state",
-		"Content-Type: multipart/mixed; boundary=x\n\n--x\nContent-Type: text/x-shellscript\n\n#!/bin/sh s3cret": "truncated",
-		message("text/x-include-url", "https://s3cret"):                                                          "include the content of the URLs",
-		message("text/x-unheard-of", "s3cret"):                                                                   `"text/x-unheard-of"`,
-		message("text/x-shellscript", "echo s3cret"):                                                             "part-001 does not begin with #!",
-		"\x1f\x8bs3cret": "gzip",
+		message("text/x-include-url", "https://s3cret"):                              "none of its parts",
+		message("text/x-unheard-of", "s3cret"):                                       "none of its parts",
+		message("text/x-shellscript", "echo s3cret"):                                 "part-001 does not begin with #!",
+		"\x1f\x8bs3cret":                                                             "gzip",
 	} {
 		_, err := Parse([]byte(text))
 		if !errors.Is(err, ErrUnusable) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {

@@ -36,9 +36,8 @@ type Plan struct {
 
 	// Unsupported lists the keys and parts that are ignored.
 	Unsupported []string
-	// Invalid describes the parts and keys that cannot be used. In a guest with cloud-init, the
-	// agent applies the rest of the user data, but reports the result as failed. A guest without
-	// cloud-init rejects the whole user data instead.
+	// Invalid describes the parts and keys that cannot be used. The agent applies the rest of the
+	// user data, but reports the result as failed.
 	Invalid []string
 	// QueriesCloudInit is true if the user data runs `cloud-init status`. The agent normally makes
 	// that command report "running" until the user data has finished. If the agent did so for user
