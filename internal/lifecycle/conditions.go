@@ -51,21 +51,7 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	default:
 		meta.RemoveStatusCondition(&out, v1alpha1.ConditionContractsCurrent)
 	}
-	applies := func(r result) bool { // A contract without user data has nothing to wait for.
-		c := o.Deployment.contract(r.name)
-		return c != nil && c.UserData != "" && m.want(c) == wantRequested
-	}
-	applied := func(r result) bool { return applies(r) && r.configured == metav1.ConditionTrue }
-	awaited := func(r result) bool { return applies(r) && !applied(r) && !o.over(m, r) }
-	switch failed := explained(results, func(r result) bool { return r.configured == metav1.ConditionFalse }, result.why); {
-	case len(failed) > 0:
-		set(v1alpha1.ConditionContractsConfigured, false, "Failed", "the user data was not applied: "+joinNames(failed))
-	case slices.ContainsFunc(results, applied) && !slices.ContainsFunc(results, awaited):
-		partly := explained(results, func(r result) bool { return r.ignored != "" }, func(r result) string { return r.ignored })
-		set(v1alpha1.ConditionContractsConfigured, true, "Applied", joinNames(partly))
-	default:
-		meta.RemoveStatusCondition(&out, v1alpha1.ConditionContractsConfigured)
-	}
+	o.setConfigured(&out, set, m, results)
 	switch blocked := namesOf(results, func(r result) bool { return r.blocked }); {
 	case blocked != "":
 		set(v1alpha1.ConditionExecuting, false, o.Gate.Reason, fmt.Sprintf("%s; waiting: %s", o.Gate.Message, blocked))
@@ -81,6 +67,32 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	o.admittedCondition(&out, set, results, next)
 	workspaceCondition(o.Workspace, &out, "the deployment is kept, but no new guests are requested", set)
 	return out
+}
+
+// setConfigured reports whether the requested guests have applied their user data. If none has user data,
+// the condition waits only until they are deployed.
+func (o *Observed) setConfigured(out *[]metav1.Condition, set func(kind string, is bool, reason, message string), m mode, results []result) {
+	hasUserData := slices.ContainsFunc(o.Deployment.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.UserData != "" && m.want(&c) == wantRequested })
+	var applied, awaited bool
+	for _, r := range results {
+		switch c := o.Deployment.contract(r.name); {
+		case c == nil || m.want(c) != wantRequested:
+		case hasUserData && c.UserData == "":
+		case hasUserData && r.configured == metav1.ConditionTrue, !hasUserData && r.phase() == v1alpha1.ContractPhaseDeployed:
+			applied = true
+		case !o.over(m, r):
+			awaited = true
+		}
+	}
+	switch failed := explained(results, func(r result) bool { return r.configured == metav1.ConditionFalse }, result.why); {
+	case len(failed) > 0:
+		set(v1alpha1.ConditionContractsConfigured, false, "Failed", "the user data was not applied: "+joinNames(failed))
+	case applied && !awaited:
+		partly := explained(results, func(r result) bool { return r.ignored != "" }, func(r result) string { return r.ignored })
+		set(v1alpha1.ConditionContractsConfigured, true, "Applied", joinNames(partly))
+	default:
+		meta.RemoveStatusCondition(out, v1alpha1.ConditionContractsConfigured)
+	}
 }
 
 // setSecretsAgreed reports the contracts that wait for `kubectl infra agree`.

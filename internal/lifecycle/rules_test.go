@@ -141,6 +141,15 @@ func TestConditions(t *testing.T) {
 	}
 }
 
+func TestGuestWithoutUserDataIsConfiguredOnceDeployed(t *testing.T) {
+	for state, want := range map[string]bool{"7:Held": true, "7:Provisioning": false} {
+		o := &Observed{Deployment: infra(requested).withEntry("infra-web-front/7"), Now: now, Found: map[string]*v1alpha1.ComputeContract{"front": contract(state)}}
+		if got := meta.IsStatusConditionTrue(Decide(o).Status.Conditions, v1alpha1.ConditionContractsConfigured); got != want {
+			t.Errorf("%s: ContractsConfigured is %t", state, got)
+		}
+	}
+}
+
 // One condition reports whether all guests have applied their user data.
 func TestConfigured(t *testing.T) {
 	for _, c := range []struct {
