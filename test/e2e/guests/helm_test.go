@@ -145,9 +145,16 @@ func TestHelmReportsFailedUserData(t *testing.T) {
 func TestHelmWaitsForAJob(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
-	args := []string{chart, "--set=kind=EphemeralInfra", r.userData("poweroff")}
-	r.succeeds("install", args...)
-	plane.Kubectl(t).Run(t, "wait", "ephemeralinfra/"+r.name, "--for=jsonpath={.status.endReason}=Complete", "--timeout=3m")
+	args := []string{chart, "--set=kind=EphemeralInfra", r.userData("until test -e /root/done; do sleep 0.1; done; poweroff")}
+	installed := make(chan error, 1)
+	go func() { installed <- r.helm("install", args...) }()
+	k, job := plugin(t, plane.Kubectl(t)), "ephemeralinfra/"+r.name
+	k.Run(t, "wait", job, "--for=create", "--for=jsonpath={.status.phase}=Deployed", "--timeout=3m")
+	k.Run(t, "infra", "ssh", job, "web", "--", "true")
+	require.Empty(t, installed, "helm install has returned while the job is running")
+	k.Do(t, "", "infra", "ssh", job, "web", "--", "touch /root/done") // The power-off can end the session.
+	require.NoError(t, <-installed)
+	k.Run(t, "wait", job, "--for=jsonpath={.status.endReason}=Complete", "--timeout=3m")
 	r.succeeds("upgrade", args...) // A finished job is healthy.
 	r.succeeds("uninstall")
 }
