@@ -29,7 +29,7 @@ type Installation struct {
 	Root, Dir string
 
 	t     testing.TB
-	stops []func()
+	stops []func(syscall.Signal)
 }
 
 // New returns an installation without processes. The processes that it starts end with the test.
@@ -50,6 +50,10 @@ func (i *Installation) Kubeconfig() string { return filepath.Join(i.DataDir(), "
 // PathVariable returns an assignment to PATH that includes the programs.
 func (i *Installation) PathVariable() string {
 	return "PATH=" + filepath.Join(i.Root, "bin") + ":" + os.Getenv("PATH")
+}
+
+func (i *Installation) environment() []string {
+	return []string{i.PathVariable(), "HOME=" + i.Dir, testbinary.CoverageVariable()}
 }
 
 // WriteFile creates a file below the installation's directory, and returns the file's path.
@@ -86,15 +90,17 @@ func (i *Installation) AwaitReady(out *testbinary.Buffer) {
 func (i *Installation) Spawn(program string, args ...string) *testbinary.Buffer {
 	out := &testbinary.Buffer{}
 	cmd := exec.Command(filepath.Join(i.Root, "bin", program), args...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{i.PathVariable(), "HOME=" + i.Dir}, out, out
+	cmd.Env, cmd.Stdout, cmd.Stderr = i.environment(), out, out
 	require.NoError(i.t, cmd.Start())
-	kill := sync.OnceFunc(func() {
-		_ = cmd.Process.Signal(syscall.SIGKILL) // the process may have exited
-		_ = cmd.Wait()                          // the error reports the signal
-	})
-	i.stops = append(i.stops, kill)
+	wait := sync.OnceValue(cmd.Wait)
+	stop := func(signal syscall.Signal) {
+		_ = cmd.Process.Signal(signal) // the process may have exited
+		_ = wait()                     // the error reports the signal
+	}
+	i.stops = append(i.stops, stop)
 	i.t.Cleanup(func() {
-		if kill(); i.t.Failed() {
+		testbinary.SaveCoverage(cmd.Process, func() { _ = wait() })
+		if stop(syscall.SIGKILL); i.t.Failed() {
 			i.t.Logf("%s of %s:\n%s", program, i.Account.Handle, out)
 		}
 	})
@@ -102,8 +108,13 @@ func (i *Installation) Spawn(program string, args ...string) *testbinary.Buffer 
 }
 
 // Crash kills the installation's processes. Its guests keep running.
-func (i *Installation) Crash() {
+func (i *Installation) Crash() { i.signal(syscall.SIGKILL) }
+
+// Stop shuts the installation's processes down.
+func (i *Installation) Stop() { i.signal(syscall.SIGTERM) }
+
+func (i *Installation) signal(signal syscall.Signal) {
 	for _, stop := range slices.Backward(i.stops) {
-		stop()
+		stop(signal)
 	}
 }

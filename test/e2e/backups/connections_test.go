@@ -17,15 +17,15 @@ import (
 
 // keyLogin returns a command that runs its arguments in a guest. It uses the file "key" and no requester.
 func (w *world) keyLogin(computeContract string) string {
-	host, port, err := net.SplitHostPort(w.get("cc/"+computeContract, ".status.endpoint"))
+	host, port, err := net.SplitHostPort(w.Get("cc/"+computeContract, ".status.endpoint"))
 	require.NoError(w.t, err)
 	return fmt.Sprintf("ssh -q -F none -i key -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -p %s root@%s ", port, host)
 }
 
 func (w *world) awaitSuccess(command string) {
 	w.t.Helper()
-	w.until(command, func() error {
-		if out := w.shell("(" + command + ") && echo succeeded || sleep 1"); !strings.Contains(out, "succeeded") {
+	w.Until(command, func() error {
+		if out := w.Shell("(" + command + ") && echo succeeded || sleep 1"); !strings.Contains(out, "succeeded") {
 			return fmt.Errorf("it printed %q", out)
 		}
 		return nil
@@ -51,34 +51,34 @@ func TestConnectionFollowsADrainAndOutlivesTheRequester(t *testing.T) {
 	add := "curl -sSf http://db.internal:" + port + "/cgi-bin/add?"
 	w.WriteFile("db.sh", logService+address+"\n")
 	w.WriteFile("web.sh", "#!/bin/sh\n"+add+"first\n")
-	w.shell("ssh-keygen -q -t ed25519 -N '' -f key; kubectl infra create shop/db --data /srv/db --user-data db.sh --check " + port)
+	w.Shell("ssh-keygen -q -t ed25519 -N '' -f key; kubectl infra create shop/db --data /srv/db --user-data db.sh --check " + port)
 	second := w.startHost(1)
-	require.Contains(t, w.shell("! kubectl infra create shop/web --connect bd:1"), "spec.connections[0].to")
-	w.shell("kubectl infra create shop/web --timeout 2m --ssh-key key.pub --user-data web.sh --connect db:" + port + " --bidder " + second.Account.DID)
+	require.Contains(t, w.Shell("! kubectl infra create shop/web --connect bd:1"), "spec.connections[0].to")
+	w.Shell("kubectl infra create shop/web --timeout 2m --ssh-key key.pub --user-data web.sh --connect db:" + port + " --bidder " + second.Account.DID)
 	inWeb := w.keyLogin("infra-shop-web")
 
 	first.Run(t, "infra", "host", "drain", "--after=1h", "--reason=Repairs")
-	w.await("infra/shop", `.status.contracts[?(@.name=="db")].winner`, second.Account.DID)
-	require.Equal(t, "first\nmoved\n", w.shell(inWeb+add+"moved"))
-	require.Contains(t, w.shell("kubectl infra resize shop/db --memory 2Gi --timeout 3m"), "loses all files outside /srv/db")
-	w.shell(inWeb + add + "resized")
+	w.Await("infra/shop", `.status.contracts[?(@.name=="db")].winner`, second.Account.DID)
+	require.Equal(t, "first\nmoved\n", w.Shell(inWeb+add+"moved"))
+	require.Contains(t, w.Shell("kubectl infra resize shop/db --memory 2Gi --timeout 3m"), "loses all files outside /srv/db")
+	w.Shell(inWeb + add + "resized")
 
-	w.shell("kubectl infra delete shop/web && kubectl infra undelete shop/web && kubectl infra status")
-	inWeb = w.keyLogin(w.get("infra/shop", `.status.requests[?(@.contract=="web")].computeContract`))
+	w.Shell("kubectl infra delete shop/web && kubectl infra undelete shop/web && kubectl infra status")
+	inWeb = w.keyLogin(w.Get("infra/shop", `.status.requests[?(@.contract=="web")].computeContract`))
 	w.awaitSuccess(inWeb + add + "undeleted")
 	w.Crash()
-	require.Equal(t, "first\nmoved\nresized\nundeleted\nalone\n", w.shell(inWeb+add+"alone"))
+	require.Equal(t, "first\nmoved\nresized\nundeleted\nalone\n", w.Shell(inWeb+add+"alone"))
 }
 
 func TestKeysAndSecretsReachARunningGuest(t *testing.T) {
 	t.Parallel()
 	w, _ := oneHost(t)
-	w.shell(`ssh-keygen -q -t ed25519 -N '' -f key; kubectl create secret generic app --from-literal=token=first
+	w.Shell(`ssh-keygen -q -t ed25519 -N '' -f key; kubectl create secret generic app --from-literal=token=first
 		kubectl infra create app --ssh-key key 2>&1 | grep "line 1 is not a public key"
 		kubectl infra create app --secret app --ssh-key key.pub
 		kubectl patch secret app -p '{"stringData": {"token": "second"}}'`)
 	login := w.keyLogin("infra-app-guest")
-	w.shell(login + "true")
+	w.Shell(login + "true")
 	w.edit("app", "contracts/0/sshAuthorizedKeys", "[]")
 	w.awaitSuccess("! " + login + "true")
 	w.awaitSuccess("kubectl infra status")
@@ -87,8 +87,8 @@ func TestKeysAndSecretsReachARunningGuest(t *testing.T) {
 	w.edit("app", "contracts/0/sshAuthorizedKeys", fmt.Sprintf("[%q]", strings.TrimSpace(string(public))))
 	w.awaitSuccess(login + "grep second /run/secrets/infra/token")
 
-	w.shell(`kubectl infra delete app; kubectl patch secret app -p '{"stringData": {"token": "third"}}'; kubectl infra undelete app`)
+	w.Shell(`kubectl infra delete app; kubectl patch secret app -p '{"stringData": {"token": "third"}}'; kubectl infra undelete app`)
 	w.awaitSuccess("kubectl infra status | grep 'kubectl infra agree app'")
-	w.shell("kubectl infra ssh app -- grep second /run/secrets/infra/token; kubectl infra agree app --yes")
+	w.Shell("kubectl infra ssh app -- grep second /run/secrets/infra/token; kubectl infra agree app --yes")
 	w.awaitSuccess("kubectl infra ssh app -- grep third /run/secrets/infra/token")
 }

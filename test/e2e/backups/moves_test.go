@@ -29,14 +29,14 @@ func TestMovesOnAFullHost(t *testing.T) {
 	w.note("web", "one")
 
 	w.edit("web", "contracts/0/resources", `{"memory": "2Gi"}`)
-	require.Contains(t, w.shell("kubectl infra move web --stop-first --timeout=3m"), "another tenant can take the free slot")
+	require.Contains(t, w.Shell("kubectl infra move web --stop-first --timeout=3m"), "another tenant can take the free slot")
 	g = w.awaitGuest("web", g)
 	require.Equal(t, []string{"started", "one", "started"}, w.notes("web"))
 	w.ssh("web", "test -e /root/prepared")
 
 	w.edit("web", "contracts/0/userData", `"#!/bin/sh\necho damaged >/srv/notes/log\nexit 1\n"`)
-	require.Contains(t, w.shell("! kubectl infra move web --stop-first --timeout=3m"), "--abort")
-	require.Contains(t, w.shell("kubectl infra move web --abort --timeout=3m"), "reverted userData")
+	require.Contains(t, w.Shell("! kubectl infra move web --stop-first --timeout=3m"), "--abort")
+	require.Contains(t, w.Shell("kubectl infra move web --abort --timeout=3m"), "reverted userData")
 	w.awaitGuest("web", g)
 	require.Equal(t, []string{"started", "one", "started", "started"}, w.notes("web"))
 }
@@ -50,13 +50,13 @@ func TestRollbackWithACheckOnASharedPort(t *testing.T) {
 	require.NoError(t, err)
 	_, port, _ := net.SplitHostPort(address)
 	w.WriteFile("serve.sh", "#!/bin/sh\nmkdir -p /srv/www\ntouch /srv/www/page\nbusybox httpd -p "+address+" -h /srv/www\n")
-	w.shell("kubectl infra create web --data /srv/www --user-data serve.sh --check " + port + "/page")
-	w.shell("kubectl infra ssh web -- 'echo good >/srv/www/page' && kubectl infra backup web")
-	id := w.get("cc", ".items[0].status.data.lastRequest.backupID")
+	w.Shell("kubectl infra create web --data /srv/www --user-data serve.sh --check " + port + "/page")
+	w.Shell("kubectl infra ssh web -- 'echo good >/srv/www/page' && kubectl infra backup web")
+	id := w.Get("cc", ".items[0].status.data.lastRequest.backupID")
 	for range 2 {
-		w.shell("kubectl infra ssh web -- 'echo bad >/srv/www/page && mkdir -p /etc/infra && ln -s /bin/false /etc/infra/before-backup'")
-		w.shell("kubectl infra restore web --timeout=3m --from " + id)
-		require.Equal(t, "good\n", w.shell("curl -s http://"+address+"/page"))
+		w.Shell("kubectl infra ssh web -- 'echo bad >/srv/www/page && mkdir -p /etc/infra && ln -s /bin/false /etc/infra/before-backup'")
+		w.Shell("kubectl infra restore web --timeout=3m --from " + id)
+		require.Equal(t, "good\n", w.Shell("curl -s http://"+address+"/page"))
 	}
 }
 
@@ -64,12 +64,12 @@ func TestStopBacksUpFirst(t *testing.T) {
 	t.Parallel()
 	w, _ := oneHost(t)
 	const create = "kubectl infra create db --data /srv/db"
-	w.shell(create + " --from none && kubectl infra backup db && kubectl infra ssh db -- touch /srv/db/saved && kubectl infra stop db")
-	w.shell("kubectl infra start db && kubectl infra ssh db -- 'touch /srv/db/skipped && mkdir -p /etc/infra && ln -s /bin/false /etc/infra/before-backup'")
-	require.Contains(t, w.shell("kubectl infra stop db --skip-backup --timeout=2m && kubectl infra delete db"), "are not backed up")
-	w.shell(create)
-	require.Equal(t, "saved\n", w.shell("kubectl infra ssh db -- ls /srv/db"))
+	w.Shell(create + " --from none && kubectl infra backup db && kubectl infra ssh db -- touch /srv/db/saved && kubectl infra stop db")
+	w.Shell("kubectl infra start db && kubectl infra ssh db -- 'touch /srv/db/skipped && mkdir -p /etc/infra && ln -s /bin/false /etc/infra/before-backup'")
+	require.Contains(t, w.Shell("kubectl infra stop db --skip-backup --timeout=2m && kubectl infra delete db"), "are not backed up")
+	w.Shell(create)
+	require.Equal(t, "saved\n", w.Shell("kubectl infra ssh db -- ls /srv/db"))
 
-	w.shell("kubectl infra delete db && " + create + " --from none")
-	require.Empty(t, w.shell("kubectl infra ssh db -- ls /srv/db"))
+	w.Shell("kubectl infra delete db && " + create + " --from none")
+	require.Empty(t, w.Shell("kubectl infra ssh db -- ls /srv/db"))
 }

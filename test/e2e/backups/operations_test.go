@@ -75,9 +75,9 @@ func TestFailoverAfterADeadHost(t *testing.T) {
 	// The first new backup may have started before the write, but the second one has not.
 	for range 2 {
 		const newest = ".status.data.backups[0].id"
-		previous := w.get("cc/"+g.name, newest)
-		w.until("the schedule adds a backup", func() error {
-			if w.get("cc/"+g.name, newest) == previous {
+		previous := w.Get("cc/"+g.name, newest)
+		w.Until("the schedule adds a backup", func() error {
+			if w.Get("cc/"+g.name, newest) == previous {
 				return fmt.Errorf("the newest backup is still %s", previous)
 			}
 			return nil
@@ -92,10 +92,10 @@ func TestFailoverAfterADeadHost(t *testing.T) {
 // failOver powers off the host of a guest, and returns the guest that replaces it.
 func (w *world) failOver(infra string, g guest, first *host) guest {
 	first.powerOff()
-	w.await("cc/"+g.name, reasonOf(v1alpha1.ConditionGuestReachable), v1alpha1.ReasonGuestUnreachable)
+	w.Await("cc/"+g.name, reasonOf(v1alpha1.ConditionGuestReachable), v1alpha1.ReasonGuestUnreachable)
 	testwait.Within(w.t, 5*time.Minute, "the requester releases the guest", func() error {
-		if w.get("cc/"+g.name, ".status.attempt.closedAt") == "" {
-			return fmt.Errorf("status = %s", w.get("cc/"+g.name, ".status"))
+		if w.Get("cc/"+g.name, ".status.attempt.closedAt") == "" {
+			return fmt.Errorf("status = %s", w.Get("cc/"+g.name, ".status"))
 		}
 		return nil
 	})

@@ -54,7 +54,7 @@ func (o *owner) stop() {
 func (o *owner) awaitStatus(count int, text string) []problem.Problem {
 	o.t.Helper()
 	var list struct{ Items []problem.Problem }
-	o.until(fmt.Sprintf("status reports %d problems and %q", count, text), func() error {
+	o.Until(fmt.Sprintf("status reports %d problems and %q", count, text), func() error {
 		var out bytes.Buffer
 		args := []string{"status", "-o", "json", "--kubeconfig", o.Kubeconfig()}
 		code := kubectlinfra.Run(o.t.Context(), args, kubectlinfra.Streams{Out: &out, Err: &out, Clock: o.clock})

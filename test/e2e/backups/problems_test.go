@@ -19,14 +19,14 @@ func TestOwnerLearnsThatTheHostEndedAGuest(t *testing.T) {
 	t.Parallel()
 	o := newOwner(t)
 	h := o.startHost(0)
-	o.shell("kubectl infra create web && kubectl infra ssh web -- 'echo precious >/root/file'")
+	o.Shell("kubectl infra create web && kubectl infra ssh web -- 'echo precious >/root/file'")
 	h.Run(t, "infra", "host", "evict", "--tenant", h.tenant, "--after=0", "--yes")
 
 	remedy := o.learns("the host keeps the disk", "web: GuestLost", 24*time.Hour)
 	o.fromService.Await(t, remedy)
-	require.Contains(t, o.shell("! infra-apiserver standalone status --config=standalone.yaml"), "Problem: web: GuestLost")
-	o.shell(remedy)
-	require.Contains(t, o.shell("kubectl infra ssh web -- cat /root/file"), "precious")
+	require.Contains(t, o.Shell("! infra-apiserver standalone status --config=standalone.yaml"), "Problem: web: GuestLost")
+	o.Shell(remedy)
+	require.Contains(t, o.Shell("kubectl infra ssh web -- cat /root/file"), "precious")
 	o.learnsOfTheEnd()
 }
 
@@ -42,7 +42,7 @@ func TestOwnerLearnsOfABlockedMoveBeforeAnEviction(t *testing.T) {
 
 	remedy := o.learns("the move is blocked", "web: Notice", 59*time.Minute)
 	first.Run(t, "infra", "status") // The host has asked for the drain.
-	o.shell(strings.Replace(remedy, "HOST", o.startHost(1).Account.DID, 1))
+	o.Shell(strings.Replace(remedy, "HOST", o.startHost(1).Account.DID, 1))
 	o.awaitGuest("web", g)
 	require.Equal(t, []string{"started", "one", "started"}, o.notes("web"))
 	o.learnsOfTheEnd()
@@ -57,12 +57,12 @@ func TestOwnerLearnsThatAGuestDoesNotBoot(t *testing.T) {
 	require.NoError(t, os.Chmod(agent, 0o700))
 	o.startHost(0, "--guest-agent="+agent)
 	o.createNotes("web", "", "")
-	o.await("infra/web", ".status.states[0].state", string(v1alpha1.GuestStarting))
+	o.Await("infra/web", ".status.states[0].state", string(v1alpha1.GuestStarting))
 	o.awaitStatus(0, "")
 	o.clock.Pass(t, time.Since(o.clock.Now())+6*time.Minute)
 
 	remedy := o.learns("has no running guest", "web: NoGuest", 0)
-	require.Contains(t, o.shell(remedy+" --directory="), "this-machine")
+	require.Contains(t, o.Shell(remedy+" --directory="), "this-machine")
 	require.NoError(t, os.Remove(obstacle))
 	o.awaitGuest("web", guest{})
 	o.learnsOfTheEnd()
@@ -83,9 +83,9 @@ func TestOwnerLearnsWhatAFailoverLost(t *testing.T) {
 	require.NotContains(t, o.notes("web"), "acknowledged")
 	first.Run(t, "infra", "host", "drain", "--cancel")
 
-	o.shell(o.learns("are missing; the host keeps the disk", "web: GuestLost", 24*time.Hour))
-	require.Contains(t, o.shell("kubectl infra ssh web-front-old -- cat /srv/notes/log"), "acknowledged")
-	o.shell(o.awaitStatus(1, "--dismiss")[0].CommandLine("kubectl infra", ""))
+	o.Shell(o.learns("are missing; the host keeps the disk", "web: GuestLost", 24*time.Hour))
+	require.Contains(t, o.Shell("kubectl infra ssh web-front-old -- cat /srv/notes/log"), "acknowledged")
+	o.Shell(o.awaitStatus(1, "--dismiss")[0].CommandLine("kubectl infra", ""))
 	o.learnsOfTheEnd()
 }
 
@@ -94,16 +94,16 @@ func TestOwnerLearnsOfAnOrphanBesideASecondGuest(t *testing.T) {
 	t.Parallel()
 	o := newOwner(t)
 	h := o.startHost(0)
-	o.shell("kubectl infra create other && infra-apiserver standalone backup store --config=standalone.yaml && kubectl infra create web")
-	award := o.get("infra/web", ".status.guests[0].award")
+	o.Shell("kubectl infra create other && infra-apiserver standalone backup store --config=standalone.yaml && kubectl infra create web")
+	award := o.Get("infra/web", ".status.guests[0].award")
 	o.stop()
-	o.shell("infra-apiserver standalone restore store --config=standalone.yaml")
+	o.Shell("infra-apiserver standalone restore store --config=standalone.yaml")
 	o.start()
-	o.shell("kubectl infra create web")
+	o.Shell("kubectl infra create web")
 
 	remedy := o.learns("run without a ComputeContract", "award "+award+" at "+h.Account.DID, 0)
-	require.Contains(t, o.shell(remedy), award)
-	o.shell(remedy + " --release " + award)
+	require.Contains(t, o.Shell(remedy), award)
+	o.Shell(remedy + " --release " + award)
 	o.learnsOfTheEnd()
 }
 
@@ -116,13 +116,13 @@ func TestOwnerLearnsThatAServiceStopped(t *testing.T) {
 	o.awaitGuest("web", guest{})
 	o.ssh("web", startService)
 	o.edit("web", "checks", `[{"contract": "front", "periodSeconds": 1, "exec": {"command": ["sh", "-c", "kill -0 $(cat /root/pid)"]}}]`)
-	o.await("computecontracts", ".items[0]"+reasonOf(v1alpha1.ConditionHealthy), v1alpha1.ReasonChecksPassed)
+	o.Await("computecontracts", ".items[0]"+reasonOf(v1alpha1.ConditionHealthy), v1alpha1.ReasonChecksPassed)
 	o.ssh("web", "kill $(cat /root/pid)")
 
 	remedy := o.learns(v1alpha1.ReasonCheckFailed, "web: ", 0)
 	require.Contains(t, o.typeInto(remedy, "exit\n"), "Warning: web: CheckFailed")
-	require.NotContains(t, o.shell(remedy+" <<'END'\n"+startService+"\nEND"), "CheckFailed", "a script gets no warning")
-	o.await("infra/web", ".status.states[0].state", string(v1alpha1.GuestRunning))
+	require.NotContains(t, o.Shell(remedy+" <<'END'\n"+startService+"\nEND"), "CheckFailed", "a script gets no warning")
+	o.Await("infra/web", ".status.states[0].state", string(v1alpha1.GuestRunning))
 	o.learnsOfTheEnd()
 }
 
@@ -134,7 +134,7 @@ func TestOwnerLearnsNothingAboutHealthyGuests(t *testing.T) {
 	o.awaitGuest("web", guest{})
 	second := o.startHost(1)
 	for _, command := range []string{"create dev", "stop web", "start web", "move web --to " + second.Account.DID, "delete web dev"} {
-		o.shell("kubectl infra " + command + " && kubectl infra status")
+		o.Shell("kubectl infra " + command + " && kubectl infra status")
 		o.clock.Pass(t, 6*time.Minute)
 		require.Empty(t, append(o.inbox.Take(), o.fromService.Take()...), command)
 	}

@@ -24,17 +24,17 @@ func (r requester) setSecret(key, value string) { r.WriteFile("data/secrets/back
 func (r requester) stage(infra string) {
 	r.t.Helper()
 	r.Run(r.t, "infra", "stage", infra, "front", "--yes")
-	r.await("infra/"+infra, ".status.contracts[0].phase", "Staged")
+	r.Await("infra/"+infra, ".status.contracts[0].phase", "Staged")
 }
 
 // requireWaiting waits until the Infra "web" reports why its data cannot be restored. No guest may
 // have claimed the backups or received its user data.
 func (r requester) requireWaiting(reason string) {
 	r.t.Helper()
-	r.await("infra/web", reasonOf(v1alpha1.ConditionRestored), reason)
+	r.Await("infra/web", reasonOf(v1alpha1.ConditionRestored), reason)
 	const held = `.items[?(@.status.phase=="Held")]`
-	require.Empty(r.t, r.get("computecontracts", held+".status.data.generation"))
-	require.NotEqual(r.t, v1alpha1.ReasonConfigured, r.get("computecontracts", held+reasonOf(v1alpha1.ConditionConfigured)))
+	require.Empty(r.t, r.Get("computecontracts", held+".status.data.generation"))
+	require.NotEqual(r.t, v1alpha1.ReasonConfigured, r.Get("computecontracts", held+reasonOf(v1alpha1.ConditionConfigured)))
 }
 
 // A contract has backups. Its storage is then missing, empty, and opened with a wrong password. The
@@ -88,7 +88,7 @@ func TestBackupsInS3(t *testing.T) {
 	s3.Stop()
 	require.Contains(t, w.Fails(t, "", "infra", "backup", "web", "front"), "check the Secret backups")
 	w.Run(t, "infra", "stage", "web", "front", "--yes", "--skip-backup")
-	w.await("infra/web", ".status.contracts[0].phase", "Staged")
+	w.Await("infra/web", ".status.contracts[0].phase", "Staged")
 	w.Run(t, "infra", "request", "web", "front")
 	w.requireWaiting(v1alpha1.ReasonStorageUnavailable)
 

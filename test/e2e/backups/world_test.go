@@ -56,7 +56,7 @@ func (w *world) startHost(n int, controllerFlags ...string) *host {
 	h.RunIn(w.t, fmt.Sprintf(`{"apiVersion": "hosting.socialweb.computer/v1alpha1", "kind": "ComputeOffer", "metadata": {"name": "local"},
 		"spec": {"repoRef": {"name": "default"}, "provider": "local", "images": [{"name": "this-machine"}], "guestsPerRequester": 10, "requesters": [%q]}}`,
 		h.tenant), "create", "-f", "-")
-	h.await("computeoffer/local", `.status.conditions[?(@.type=="Ready")].status`, "True")
+	h.Await("computeoffer/local", `.status.conditions[?(@.type=="Ready")].status`, "True")
 	return h
 }
 
@@ -110,8 +110,8 @@ type guest struct{ uid, name, host string }
 // has run its user data.
 func (r requester) awaitGuest(infra string, previous guest) (g guest) {
 	r.t.Helper()
-	r.until(infra+" has one new, configured guest", func() error {
-		held := r.get("computecontracts", `range .items[?(@.status.phase=="Held")]}{.spec.backup.repository} {.metadata.uid} {.metadata.name} {.status.winner} {`+
+	r.Until(infra+" has one new, configured guest", func() error {
+		held := r.Get("computecontracts", `range .items[?(@.status.phase=="Held")]}{.spec.backup.repository} {.metadata.uid} {.metadata.name} {.status.winner} {`+
 			reasonOf(v1alpha1.ConditionConfigured)+`}{"\n"}{end`)
 		var guests [][]string
 		for line := range strings.Lines(held) {
@@ -125,7 +125,7 @@ func (r requester) awaitGuest(infra string, previous guest) (g guest) {
 		g = guest{uid: guests[0][0], name: guests[0][1], host: guests[0][2]}
 		return nil
 	})
-	r.await("infra/"+infra, reasonOf(v1alpha1.ConditionContractsConfigured), "Applied")
+	r.Await("infra/"+infra, reasonOf(v1alpha1.ConditionContractsConfigured), "Applied")
 	return g
 }
 
@@ -148,9 +148,9 @@ func (r requester) notes(infra string) []string {
 func (r requester) backUp(infra string, g guest) string {
 	r.t.Helper()
 	r.Run(r.t, "infra", "backup", infra, "front")
-	id := r.get("cc/"+g.name, ".status.data.lastRequest.backupID")
+	id := r.Get("cc/"+g.name, ".status.data.lastRequest.backupID")
 	require.NotEmpty(r.t, id)
-	r.await("infra/"+infra, `.status.data[0].backups[?(@.id=="`+id+`")].kind`, "Manual")
+	r.Await("infra/"+infra, `.status.data[0].backups[?(@.id=="`+id+`")].kind`, "Manual")
 	return id
 }
 

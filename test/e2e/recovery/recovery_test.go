@@ -27,10 +27,10 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	k := w.requester
 	k.follow("Prepare")
 	var restorePDS, restoreStore func()
-	k.offline(func() { restorePDS, restoreStore = backUp(t, w.requesterPDS.DataDir), backUp(t, k.store()) })
+	k.offline(func() { restorePDS, restoreStore = backUp(t, w.requesterPDS.DataDir), backUp(t, k.DataDir()) })
 
 	k.request("web", countRuns)
-	k.await("infra/web", reasonOf(v1alpha1.ConditionContractsConfigured), "Applied")
+	k.Await("infra/web", reasonOf(v1alpha1.ConditionContractsConfigured), "Applied")
 	k.Run(t, "infra", "ssh", "web", "front", "--", "echo precious > data")
 	intact := func() {
 		t.Helper()
@@ -40,9 +40,9 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	recovered := func() {
 		t.Helper()
 		intact()
-		k.await("infra/web", reasonOf(v1alpha1.ConditionReady), "AsAsked")
-		k.await("infra/web", reasonOf(v1alpha1.ConditionContractsCurrent), "AsRequested")
-		k.await("arepo/default", reasonOf(v1alpha1.ConditionOrphans), "")
+		k.Await("infra/web", reasonOf(v1alpha1.ConditionReady), "AsAsked")
+		k.Await("infra/web", reasonOf(v1alpha1.ConditionContractsCurrent), "AsRequested")
+		k.Await("arepo/default", reasonOf(v1alpha1.ConditionOrphans), "")
 	}
 
 	t.Log("restore the PDS")
@@ -62,8 +62,8 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 
 	t.Log("restore the store")
 	k.offline(restoreStore)
-	k.await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonUnknownGuest)
-	k.await("arepo/default", reasonOf(v1alpha1.ConditionOrphans), v1alpha1.ReasonUnknownGuest)
+	k.Await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonUnknownGuest)
+	k.Await("arepo/default", reasonOf(v1alpha1.ConditionOrphans), v1alpha1.ReasonUnknownGuest)
 	require.Contains(t, k.Run(t, "get", "infra", "web"), "Deployed,OnHold")
 	require.Contains(t, k.Run(t, "infra", "tree", "web"), "kubectl infra adopt")
 	require.Contains(t, k.Fails(t, "", "infra", "ssh", "web", "front", "--", "true"), "kubectl infra adopt")
@@ -71,16 +71,16 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	recovered()
 
 	t.Log("lose the store")
-	k.offline(func() { require.NoError(t, os.RemoveAll(k.store())) })
-	k.await("infra/web", reasonOf(v1alpha1.ConditionExecuting), v1alpha1.ReasonOtherExecutor)
+	k.offline(func() { require.NoError(t, os.RemoveAll(k.DataDir())) })
+	k.Await("infra/web", reasonOf(v1alpha1.ConditionExecuting), v1alpha1.ReasonOtherExecutor)
 	require.Contains(t, k.Fails(t, "", "infra", "adopt", "web", "front"), "kubectl infra takeover")
 	k.follow("The store was lost")
 	recovered()
 
 	t.Log("delete the record")
 	w.account().Delete(t, lexicons.Infra, "web")
-	k.await("infra/web", ".metadata.name", "")
-	w.host.await("manageddeployments", ".items[*].metadata.name", "")
+	k.Await("infra/web", ".metadata.name", "")
+	w.host.Await("manageddeployments", ".items[*].metadata.name", "")
 	require.Equal(t, 1, w.guestsCreated())
 }
 
@@ -97,41 +97,41 @@ func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
 	k.request("deleted", countRuns)
 	k.request("job", "poweroff\n")
 	k.request("removed-offline", countRuns)
-	k.await("infras", ".items[*].status.phase", "Deployed Released Deployed")
+	k.Await("infras", ".items[*].status.phase", "Deployed Released Deployed")
 	var restorePDS func()
 	k.offline(func() { restorePDS = backUp(t, w.requesterPDS.DataDir) })
 	k.Run(t, "delete", "infra", "deleted")
 	k.request("web", countRuns)
 	k.request("unwanted", countRuns)
-	k.await("infras", ".items[*].status.phase", "Released Deployed Deployed Deployed")
+	k.Await("infras", ".items[*].status.phase", "Released Deployed Deployed Deployed")
 
 	k.offline(func() {
 		w.pdsOffline(restorePDS)
 		w.account().Delete(t, lexicons.Infra, "removed-offline")
 	})
-	k.await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonRepositoryRolledBack)
-	k.await("infra/deleted", ".status.phase", "Released")
+	k.Await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonRepositoryRolledBack)
+	k.Await("infra/deleted", ".status.phase", "Released")
 	k.Run(t, "infra", "resume", "unwanted", "--accept")
 	k.Run(t, "infra", "resume", "web", "--republish")
-	k.await("infras", ".items[*].metadata.name", "deleted job web")
+	k.Await("infras", ".items[*].metadata.name", "deleted job web")
 
 	laptop := w.newRequester()
 	laptop.request("from-laptop", countRuns)
-	laptop.await("infras", ".items[*].status.phase", "Released Deployed Released Deployed")
+	laptop.Await("infras", ".items[*].status.phase", "Released Deployed Released Deployed")
 	laptop.Run(t, "patch", "infra", "web", "--type=merge", "-p", `{"spec":{"description":"edited"}}`)
-	k.await("infra/web", ".spec.description", "edited")
+	k.Await("infra/web", ".spec.description", "edited")
 	require.Contains(t, laptop.Run(t, "infra", "orphans", "--plc-url", w.hostPDS.PLCURL), "Guests of other installations")
 
 	laptop.Run(t, "infra", "takeover")
-	laptop.await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonUnknownGuest)
-	k.await("arepo/default", reasonOf(v1alpha1.ConditionExecutor), v1alpha1.ReasonOtherExecutor)
+	laptop.Await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonUnknownGuest)
+	k.Await("arepo/default", reasonOf(v1alpha1.ConditionExecutor), v1alpha1.ReasonOtherExecutor)
 	require.Contains(t, laptop.Fails(t, "", "infra", "adopt", "web", "front"), "recovery-key import")
 	require.Equal(t, "ran\n", k.Run(t, "infra", "ssh", "web", "front", "--", "cat runs"))
 
 	award := filepath.Base(k.Run(t, "get", "cc", "infra-web-front", "-o", "jsonpath={.status.attempt.rfp.uri}"))
 	laptop.Run(t, "infra", "orphans", "--release", award)
-	laptop.await("infra/web", ".status.phase", "Released")
-	w.host.await("manageddeployments", ".items[*].status.phase", "Ready")
+	laptop.Await("infra/web", ".status.phase", "Released")
+	w.host.Await("manageddeployments", ".items[*].status.phase", "Ready")
 	require.Empty(t, laptop.Run(t, "get", "cc", "-o", "name"))
 	require.Equal(t, 6, w.guestsCreated())
 }

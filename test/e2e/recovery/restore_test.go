@@ -67,18 +67,16 @@ func TestRestoredObjectsRentNoSecondGuest(t *testing.T) {
 	old.create(web, job, manifest("ComputeContract", "alone", ""),
 		manifest("Infra", "private", `"private": true, "contracts": [`+front(countRuns)+`]`),
 		manifest("EphemeralInfra", "private-job", `"private": true, "ttlSeconds": 3600, "ttlSecondsAfterFinished": 3600, "contracts": [`+front("poweroff\n")+`]`))
-	old.await("infra,einf", ".items[*].status.contracts[0].phase", "Released Deployed Deployed Released")
-	old.await("cc/alone", ".status.phase", "Held")
+	old.Await("infra,einf", ".items[*].status.contracts[0].phase", "Released Deployed Deployed Released")
+	old.Await("cc/alone", ".status.phase", "Held")
 	old.Run(t, "wait", "infra/web", "infra/private", "--for=condition=ContractsConfigured", "--timeout=2m")
 	award := filepath.Base(old.Run(t, "get", "cc", "infra-web-front", "-o", "jsonpath={.status.attempt.rfp.uri}"))
 	old.follow("Prepare")
-	require.NoError(t, os.Rename(filepath.Join(old.dir, "recovery.key"), filepath.Join(k.dir, "recovery.key")))
+	require.NoError(t, os.Rename(filepath.Join(old.Dir, "recovery.key"), filepath.Join(k.Dir, "recovery.key")))
 	repo, contracts, public := old.export("arepo"), old.export("cc"), old.export("infra", "web")[0]
 	private := slices.Concat(old.export("infra", "private"), old.export("einf"))
 	status := `{"status":` + old.Run(t, "get", "cc", "alone", "-o", "jsonpath={.status}") + `}`
-	for _, stop := range slices.Backward(old.stops) {
-		stop()
-	}
+	old.Stop()
 
 	t.Log("create the objects before their AtprotoRepo")
 	require.Contains(t, k.Fails(t, public, "create", "-f", "-"), `"default"`)
@@ -89,13 +87,13 @@ func TestRestoredObjectsRentNoSecondGuest(t *testing.T) {
 	require.Contains(t, k.Do(t, web, "create", "-f", "-").Err, "hides any record of the same name")
 	require.Contains(t, k.Do(t, job, "apply", "--server-side", "-f", "-").Err, "hides any record of the same name")
 	k.create(repo...)
-	k.await("infras", ".items[*]"+reasonOf(v1alpha1.ConditionOnHold), "UnknownGuest UnknownGuest UnknownGuest")
-	k.await("einf/private-job", ".status.contracts[0].phase", "Released")
+	k.Await("infras", ".items[*]"+reasonOf(v1alpha1.ConditionOnHold), "UnknownGuest UnknownGuest UnknownGuest")
+	k.Await("einf/private-job", ".status.contracts[0].phase", "Released")
 	require.Contains(t, k.Run(t, "get", "infra", "web", "-o", "yaml"), "spec.private: true")
 
 	t.Log("use the records")
 	k.Run(t, "delete", "infra", "web", "job")
-	k.await("infra/web", ".spec.record.repoRef.name", "default")
+	k.Await("infra/web", ".spec.record.repoRef.name", "default")
 	require.Contains(t, k.Fails(t, public, "create", "-f", "-"), "AlreadyExists")
 	current := []byte(k.export("infra", "web")[0])
 	patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch(current, []byte(public), current)
@@ -105,11 +103,11 @@ func TestRestoredObjectsRentNoSecondGuest(t *testing.T) {
 
 	t.Log("restore the host")
 	hosted, phases := w.host.export("computeoffers,manageddeployments"), ".items[*].status.phase"
-	w.host.offline(func() { require.NoError(t, os.RemoveAll(w.host.store())) })
+	w.host.offline(func() { require.NoError(t, os.RemoveAll(w.host.DataDir())) })
 	slices.Reverse(hosted)
 	w.host.create(hosted...)
-	w.host.await("manageddeployments", phases, "Ready Ready Ready")
-	w.host.await("computeoffer/local", reasonOf("RecoveryNeeded"), "")
+	w.host.Await("manageddeployments", phases, "Ready Ready Ready")
+	w.host.Await("computeoffer/local", reasonOf("RecoveryNeeded"), "")
 
 	t.Log("adopt the guests")
 	require.Contains(t, k.follow("Restore with Velero"), award)
@@ -117,15 +115,15 @@ func TestRestoredObjectsRentNoSecondGuest(t *testing.T) {
 	k.Run(t, "delete", "cc", "alone", "infra-web-front", "infra-private-front")
 	for _, name := range []string{"web", "private"} {
 		require.Equal(t, "ran\n", k.Run(t, "infra", "ssh", name, "front", "--", "cat runs"))
-		k.await("infra/"+name, reasonOf(v1alpha1.ConditionOnHold), "")
+		k.Await("infra/"+name, reasonOf(v1alpha1.ConditionOnHold), "")
 	}
-	k.await("infra/job", ".status.phase", "Released")
+	k.Await("infra/job", ".status.phase", "Released")
 	testwait.Until(t, "only the standalone guest is an orphan", func() error {
 		if message := k.Run(t, "get", "arepo", "default", "-o", `jsonpath={.status.conditions[?(@.type=="Orphans")].message}`); !strings.HasPrefix(message, "1 guest") {
 			return fmt.Errorf("message = %q", message)
 		}
 		return nil
 	})
-	w.host.await("manageddeployments", phases, "Ready Ready Ready")
+	w.host.Await("manageddeployments", phases, "Ready Ready Ready")
 	require.Equal(t, 5, w.guestsCreated())
 }

@@ -50,7 +50,7 @@ func TestMistakesCanBeUndone(t *testing.T) {
 		t.Helper()
 		k.RunIn(t, original, "apply", "-f", "-")
 		k.Run(t, "wait", "infra/web", "--for=condition=Ready", "--for=condition=ContractsConfigured", "--timeout=2m")
-		k.await("infra/web", reasonOf(v1alpha1.ConditionContractsCurrent), "AsRequested")
+		k.Await("infra/web", reasonOf(v1alpha1.ConditionContractsCurrent), "AsRequested")
 	}
 	intact := func() {
 		t.Helper()

@@ -3,14 +3,10 @@
 package recovery
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -20,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
-	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/testutil/testinstallation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -28,96 +24,36 @@ import (
 
 // installation consists of two parts: an API server that embeds etcd, and a controller process.
 type installation struct {
-	*testkubectl.Kubectl
+	*testinstallation.Installation
 	t           *testing.T
-	root, dir   string
-	pds         *testpds.Server
 	controllers []string
-	stops       []func()
 }
 
 func install(t *testing.T, pds *testpds.Server, controllers ...string) *installation {
-	root, err := testkubectl.ModuleRoot()
-	require.NoError(t, err)
-	i := &installation{t: t, root: root, dir: t.TempDir(), pds: pds, controllers: controllers}
-	require.NoError(t, os.WriteFile(filepath.Join(i.dir, "password"), []byte(pds.Accounts[0].Password), 0o600))
-	i.Kubectl = testkubectl.New(t, i.kubeconfig()).With(i.path())
+	i := &installation{Installation: testinstallation.New(t, pds, pds.Accounts[0]), t: t, controllers: controllers}
 	i.start()
 	return i
 }
 
-func (i *installation) store() string      { return filepath.Join(i.dir, "data") }
-func (i *installation) kubeconfig() string { return filepath.Join(i.store(), "admin.kubeconfig") }
-func (i *installation) path() string {
-	return "PATH=" + filepath.Join(i.root, "bin") + ":" + os.Getenv("PATH")
-}
-
 func (i *installation) start() {
-	out := i.spawn("infra-apiserver", "dev", "--controller=false", "--secure-port=0", "--data-dir="+i.store(), "--pds="+i.pds.URL,
-		"--plc-url="+i.pds.PLCURL, "--identifier="+i.pds.Accounts[0].DID, "--password-file="+filepath.Join(i.dir, "password"))
-	testwait.Until(i.t, "the server starts", func() error {
-		if !strings.Contains(out.String(), "\nready") {
-			return errors.New(out.String())
-		}
-		return nil
-	})
-	i.spawn("infra-controller", append([]string{"--kubeconfig=" + i.kubeconfig(), "--leader-elect=false", "--events=false", "-v=2",
-		"--plc-url=" + i.pds.PLCURL, "--allow-private-pds"}, i.controllers...)...)
-}
-
-func (i *installation) spawn(program string, args ...string) *testbinary.Buffer {
-	out := &testbinary.Buffer{}
-	cmd := exec.Command(filepath.Join(i.root, "bin", program), args...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), i.path()), out, out
-	require.NoError(i.t, cmd.Start())
-	stop := sync.OnceFunc(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // Wait reports a process that has already exited.
-		if err := cmd.Wait(); err != nil || i.t.Failed() {
-			i.t.Logf("%s in %s: %v\n%s", program, i.dir, err, out)
-		}
-	})
-	i.stops = append(i.stops, stop)
-	i.t.Cleanup(stop)
-	return out
+	i.StartServer()
+	i.StartController(i.controllers...)
 }
 
 // offline stops the installation, calls the given function, and starts the installation again.
 func (i *installation) offline(change func()) {
-	for _, stop := range slices.Backward(i.stops) {
-		stop()
-	}
+	i.Stop()
 	change()
 	i.start()
 }
 
-// follow runs the commands in a section of docs/recovery.md and returns their output.
+// follow runs the first commands in a section of docs/recovery.md and returns their output.
 func (i *installation) follow(section string) string {
 	i.t.Helper()
-	page, err := os.ReadFile(filepath.Join(i.root, "docs", "recovery.md"))
-	require.NoError(i.t, err)
-	block := regexp.MustCompile("(?s)\n## " + section + "\n[^#]*?```sh\n(.*?)```").FindSubmatch(page)
-	require.NotNil(i.t, block, "no commands in section %q", section)
-	cmd := exec.CommandContext(i.t.Context(), "bash", "-ec", string(block[1]))
-	cmd.Dir, cmd.Env = i.dir, []string{i.path(), "HOME=" + i.dir, "KUBECONFIG=" + i.kubeconfig()}
-	out, err := cmd.CombinedOutput()
-	require.NoError(i.t, err, "%s", out)
-	return string(out)
+	return i.Shell(i.Documented(section)[0])
 }
 
-// await evaluates a JSONPath expression on an object, and waits until the result equals want.
-func (i *installation) await(object, path, want string) {
-	i.t.Helper()
-	testwait.Until(i.t, object+" "+path+" is "+want, func() error {
-		if result := i.Do(i.t, "", "get", object, "--ignore-not-found", "-o", "jsonpath={"+path+"}"); result.Code != 0 || result.Out != want {
-			return fmt.Errorf("got %+v from %+v", result, i.Do(i.t, "", "get", object, "-o", "yaml"))
-		}
-		return nil
-	})
-}
-
-func reasonOf(condition string) string {
-	return `.status.conditions[?(@.type=="` + condition + `")].reason`
-}
+var reasonOf = testinstallation.ReasonOf
 
 // request creates an Infra with one requested contract named "front".
 func (i *installation) request(name, userData string) {
