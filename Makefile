@@ -65,7 +65,7 @@ build: ## Build bin/infra-apiserver, bin/infra-controller, bin/infra-guest, bin/
 	@test -e bin/infra-apiserver || echo "The first build downloads and compiles the Kubernetes libraries, which takes several minutes."
 	@$(MAKE) --silent $(XTERM) NPM_FLAGS='--fetch-retries=0 --fetch-timeout=15000' 2>/dev/null || \
 	  echo "npm is missing or has failed, so the console may have no terminal. To see the reason, run make xterm."
-	$(GO) build -ldflags '$(OWN_LDFLAGS)' -o bin/ ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
+	$(GO) build $(COVER_BUILD) -ldflags '$(OWN_LDFLAGS)' -o bin/ ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
 	GOOS=linux $(GO) build -ldflags '-s -w' -o bin/ ./cmd/infra-guest ./cmd/infra-vm
 
 .PHONY: xterm
@@ -133,7 +133,7 @@ verify cross test test-integration test-postgres test-console race fuzz e2e e2e-
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
-GO_TEST = $(GO) test -count=1 -vet=off
+GO_TEST = $(GO) test -count=1 -vet=off $(COVER_TEST)
 
 # verify mostly computes, so it runs beside the targets that mostly wait.
 GATE := gate-tools +verify e2e-guests test-console test-postgres test
@@ -152,8 +152,15 @@ gate-tools: $(XTERM)
 	@$(MAKE) --no-print-directory --jobs=2 $(REFERENCE_PDS) build $(WEB_TOOLS)
 
 .PHONY: test-all
-test-all: needs-all ## Run the gate and all slow suites, and continue after a failure (requires root)
-	@hack/run-targets.sh --keep-going $(GATE) $(SLOW)
+test-all: needs-all ## Run the gate and all slow suites that have not passed on this commit (requires root)
+	@hack/run-targets.sh --resume $(GATE) $(SLOW)
+
+SUITES ?= test test-postgres e2e-guests
+
+# The script sets COVER_BUILD and COVER_TEST.
+.PHONY: coverage
+coverage: ## Measure which statements the tests and their programs run: .cache/coverage (SUITES="test e2e-backups")
+	@hack/coverage.sh $(SUITES)
 
 # Names the missing Debian packages of a suite before anything is built.
 needs-%:

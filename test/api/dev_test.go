@@ -30,7 +30,7 @@ import (
 // binary builds the server once and returns its path.
 var binary = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(shared.dir, "infra-apiserver")
-	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", path, "../../cmd/infra-apiserver")
+	cmd := exec.Command("go", "build", fmt.Sprint("-cover=", testing.CoverMode() != ""), "-ldflags", "-s -w", "-o", path, "../../cmd/infra-apiserver")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w: %s", err, out)

@@ -60,7 +60,7 @@ func startDev(t *testing.T, o testdev.Options) *env {
 
 func (e *env) plugin(kubeconfig string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(e.t.Context(), program(e.t, "kubectl-infra"), args...)
-	cmd.Env = []string{"KUBECONFIG=" + kubeconfig, "HOME=" + e.t.TempDir(), "PATH=" + os.Getenv("PATH")}
+	cmd.Env = []string{"KUBECONFIG=" + kubeconfig, "HOME=" + e.t.TempDir(), "PATH=" + os.Getenv("PATH"), testbinary.CoverageVariable()}
 	return cmd
 }
 

@@ -58,6 +58,7 @@ func NewAs(t testing.TB, uid int, seed map[string]string) *Guest {
 	}
 	g := &Guest{Dir: dir, Address: address, Authority: NewKey(t), program: program, uid: uid}
 	t.Cleanup(func() {
+		g.saveCoverage(t)
 		g.Kill()
 		if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)
