@@ -10,12 +10,15 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Each kustomization in docs/deploy.md must build without errors, and must have its documented
-// effect.
+// Each kustomization in the docs must build without errors, and must have its documented effect.
 func TestKustomizationsOfTheDocs(t *testing.T) {
-	doc, err := os.ReadFile("../../../docs/deploy.md")
-	if err != nil {
-		t.Fatal(err)
+	var doc []byte
+	for _, name := range []string{"deploy.md", "reference/cluster.md"} {
+		page, err := os.ReadFile("../../../docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		doc = append(doc, page...)
 	}
 	wants := []string{"registry.example.com/infra-apiserver@sha256:", "--audit-policy-file=/etc/audit/policy.yaml", "--backup-dir=/var/lib/infra-backups", "--gateway-listen=:7480", "cert-manager.io/v1 Certificate", "https://etcd-1.example.com:2379", "--database=/etc/infra-apiserver/database/uri"}
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```|<<EOF\n(resources:.*?)EOF\n").FindAllSubmatch(doc, -1)
