@@ -289,7 +289,7 @@ e2e-standalone: needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kube
 # The node has no external network, so `go list` downloads the tests' modules first.
 .PHONY: node
 node: needs-node build $(KUBE_PROGRAMS) $(REFERENCE_PDS) $(NODE_PROGRAMS) $(NODE_RUNTIME) bin/kubevirt/definition.yaml bin/machine/disk.qcow2 ## Run guests as pods and KubeVirt machines on a real node (requires root)
-	cd hack/deploy && $(GO) run . image -programs $(CURDIR)/bin -arch $$($(GO) env GOARCH) -out $(CURDIR)/dist/node
+	cd hack/deploy && $(GO) run . image -module $(CURDIR) -programs $(CURDIR)/bin -arch $$($(GO) env GOARCH) -out $(CURDIR)/dist/node
 	$(GO) list -tags e2e -deps -test $(ON_NODE) >/dev/null
 	NODE_KUBEVIRT=1 test/node/run.sh $(GO_TEST) -tags e2e -p 1 -parallel 16 -timeout 15m $(ARGS) $(ON_NODE)
 
