@@ -1,8 +1,6 @@
 package atproto
 
 import (
-	"fmt"
-
 	"github.com/bluesky-social/indigo/atproto/atdata"
 	"github.com/fxamacker/cbor/v2"
 	"github.com/ipfs/go-cid"
@@ -10,20 +8,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
-
-// DecodeRecord decodes a DAG-CBOR record from a commit. The argument id is the expected CID.
-// DecodeRecord returns ErrBadData if the bytes do not match that CID. If the bytes match but are
-// not valid atproto data, the returned Record has no Value.
-func DecodeRecord(id string, data []byte) (*Record, error) {
-	is, err := recordcid.OfBytes(data)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrBadData, err)
-	}
-	if is != id {
-		return nil, fmt.Errorf("%w: expected record CID %s, got %s", ErrBadData, clip(id), is)
-	}
-	return decodeBlock(id, data), nil
-}
 
 // record decodes the record block with the given CID. It returns carproof's errors unchanged.
 func record(b *carproof.Blocks, id cid.Cid) (*Record, error) {

@@ -3,7 +3,6 @@ package atproto
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -22,18 +21,11 @@ func TestDecodeRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if rec, err := DecodeRecord(id, data); err != nil || rec.CID != id || rec.Value["text"] != "x" {
-		t.Errorf("DecodeRecord = %+v, %v; want the encoded record", rec, err)
+	if rec := decodeBlock(id, data); rec.CID != id || rec.Value["text"] != "x" {
+		t.Errorf("got %+v, want the encoded record", rec)
 	}
-	if rec, err := DecodeRecord(id, append([]byte{}, data[:len(data)-1]...)); !errors.Is(err, ErrBadData) {
-		t.Errorf("truncated bytes: got %+v, %v; want ErrBadData", rec, err)
-	}
-	float := []byte{0xfb, 0x3f, 0xf8, 0, 0, 0, 0, 0, 0}
-	if id, err = recordcid.OfBytes(float); err != nil {
-		t.Fatal(err)
-	}
-	if rec, err := DecodeRecord(id, float); err != nil || rec.Value != nil {
-		t.Errorf("a float: got %+v, %v; want a record without a value", rec, err)
+	if rec := decodeBlock(id, []byte{0xfb, 0x3f, 0xf8, 0, 0, 0, 0, 0, 0}); rec.Value != nil {
+		t.Errorf("a float: got %+v, want a record without a value", rec)
 	}
 }
 

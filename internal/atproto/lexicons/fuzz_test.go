@@ -3,6 +3,7 @@ package lexicons
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/bluesky-social/indigo/atproto/atdata"
@@ -32,8 +33,8 @@ func FuzzValidate(f *testing.F) {
 		if err != nil {
 			return
 		}
-		first := Validate(record)
-		second := Validate(record)
+		first := ValidateAs(fmt.Sprint(record["$type"]), record)
+		second := ValidateAs(fmt.Sprint(record["$type"]), record)
 		if first == nil {
 			if second != nil {
 				t.Fatalf("the first call succeeded, but the second returned %v", second)

@@ -12,7 +12,7 @@ import (
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 )
 
-// ErrInvalid means that a record does not match its lexicon. Every error of [Validate] wraps it.
+// ErrInvalid means that a record does not match its lexicon. Every error of [ValidateAs] wraps it.
 var ErrInvalid = errors.New("record does not match its lexicon")
 
 // InvalidError identifies the field at which a record violates its lexicon. It wraps [ErrInvalid].
@@ -52,18 +52,9 @@ func Known(nsid string) bool {
 	return slices.Contains(schemas.Records(), nsid)
 }
 
-// Validate checks a record against the lexicon that its $type field names. The record must use the
+// ValidateAs checks a record against the lexicon of the collection nsid. The record must use the
 // types of indigo's package atdata, in which integers are int64. The fields are checked in a fixed
 // order, and the first invalid field is reported as an [*InvalidError].
-func Validate(record map[string]any) error {
-	nsid, ok := record["$type"].(string)
-	if !ok {
-		return &InvalidError{Field: "$type", Reason: "missing, or not a string"}
-	}
-	return ValidateAs(nsid, record)
-}
-
-// ValidateAs is like [Validate], but also requires the record to belong to the collection nsid.
 func ValidateAs(nsid string, record map[string]any) error {
 	if record["$type"] != nsid {
 		return &InvalidError{NSID: nsid, Field: "$type", Reason: fmt.Sprintf("must be %q, not %q", nsid, fmt.Sprint(record["$type"]))}

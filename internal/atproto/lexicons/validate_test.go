@@ -2,6 +2,7 @@ package lexicons
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -71,7 +72,7 @@ func TestValidRecords(t *testing.T) {
 	}
 	for name, record := range cases {
 		t.Run(name, func(t *testing.T) {
-			if err := Validate(record); err != nil {
+			if err := ValidateAs(fmt.Sprint(record["$type"]), record); err != nil {
 				t.Error(err)
 			}
 		})
@@ -130,7 +131,7 @@ func TestInvalidRecords(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			record := tc.record()
 			tc.change(record)
-			err := Validate(record)
+			err := ValidateAs(fmt.Sprint(record["$type"]), record)
 			if !errors.Is(err, ErrInvalid) {
 				t.Fatalf("got %v, want an error that wraps ErrInvalid", err)
 			}
