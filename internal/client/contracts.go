@@ -148,3 +148,31 @@ func (change *ContractChange) send(ctx context.Context, c *Client, d *Deployment
 	*d = *AsDeployment(obj)
 	return nil
 }
+
+// stageTimeout is how long a request waits for the controller to stage a contract.
+const stageTimeout = 30 * time.Second
+
+// CheckRequestable returns an error if a request would start no guest, because one of the contracts
+// has ended. If such a contract has just been staged, CheckRequestable waits for the controller,
+// which would miss the staging if the request came first.
+func (c *Client) CheckRequestable(ctx context.Context, d *Deployment, contracts []string) error {
+	if HasEnded(d) {
+		return fmt.Errorf("%s has ended; to run it again, %s", d.Describe(), RerunAdvice)
+	}
+	ctx, cancel := context.WithTimeout(ctx, stageTimeout)
+	defer cancel()
+	for _, name := range contracts {
+		declared, ended := d.Declared(name), d.EndedError(name)
+		if declared == nil || ended == nil || d.AwaitsGuest(name) {
+			continue
+		}
+		if declared.State != v1alpha1.ContractStaged {
+			return ended
+		}
+		err := c.awaitOne(ctx, d.Target, "", Goal{custom: func(d *Deployment) (bool, error) { return !isFinal(d.PhaseOf(name)), nil }})
+		if err != nil {
+			return fmt.Errorf("contract %s of %s is not Staged yet: check that the controller runs, and try again (%w)", name, d.Describe(), err)
+		}
+	}
+	return nil
+}

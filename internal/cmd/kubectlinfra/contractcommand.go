@@ -68,9 +68,14 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !m.all && len(contracts) == 0 {
-				if contracts = d.ContractNames(); len(contracts) > 1 {
+			if len(contracts) == 0 {
+				if contracts = d.ContractNames(); len(contracts) > 1 && !m.all {
 					return usage(cmd, "required contract not specified: use --all, or some of %s", strings.Join(contracts, ", "))
+				}
+			}
+			if m.name == "request" {
+				if err := c.CheckRequestable(cmd.Context(), d, contracts); err != nil {
+					return fmt.Errorf("nothing was requested: %w", err)
 				}
 			}
 			return m.run(cmd.Context(), f, c, d.Target, contracts)
@@ -160,14 +165,9 @@ func (m *contractCommand) warn(d *client.Deployment, contracts []string, release
 		return
 	}
 	for _, name := range contracts {
-		switch phase := d.PhaseOf(name); phase {
-		case v1alpha1.ContractPhaseReleased, v1alpha1.ContractPhaseFailed:
-			fmt.Fprintf(m.Err, "Warning: contract %s is %s, which is final: stage it first to request it again\n", name, phase)
-		case v1alpha1.ContractPhaseDeployed, v1alpha1.ContractPhaseReleasing:
-			if phase == v1alpha1.ContractPhaseReleasing || released.Has(name) {
-				fmt.Fprintf(m.Err, "Warning: contract %s was released, and a request does not cancel a release that has begun: "+
-					"if the guest ends, stage the contract, then request it again\n", name)
-			}
+		if d.PhaseOf(name) == v1alpha1.ContractPhaseReleasing || released.Has(name) && d.PhaseOf(name) != v1alpha1.ContractPhaseStaged {
+			fmt.Fprintf(m.Err, "Warning: contract %s was released, and a request does not cancel a release that has begun: "+
+				"if the guest ends, stage the contract, then request it again\n", name)
 		}
 	}
 }

@@ -1,12 +1,14 @@
 package kubectlinfra
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
@@ -57,12 +59,32 @@ func testStateCommands(t *testing.T, p plugin) {
 			t.Errorf("%v: output = %q, want contract x of the EphemeralInfra", args, out)
 		}
 	}
-	p.observe(t, "move", func(s *v1alpha1.InfraStatus) {
-		s.Contracts = []v1alpha1.ContractStatus{{Name: "a", Phase: v1alpha1.ContractPhaseFailed}}
-	})
-	if r := p.do(t.Context(), "request", "move", "a"); r.code != 0 || r.err != "Warning: contract a is Failed, which is final: stage it first to request it again\n" {
-		t.Errorf("requesting a failed contract: got %+v, want a warning", r)
+}
+
+// A request of a contract that has ended must change nothing, until the controller has staged the contract.
+func testRequestOfAnEndedContract(t *testing.T, p plugin) {
+	p.create(t, "ended", contracts("a", "b")...)
+	p.run(t, "release", "ended/a")
+	report := func(phase v1alpha1.ContractPhase) {
+		p.observe(t, "ended", func(s *v1alpha1.InfraStatus) { s.Contracts = []v1alpha1.ContractStatus{{Name: "a", Phase: phase}} })
 	}
+	for phase, selection := range map[v1alpha1.ContractPhase]string{v1alpha1.ContractPhaseReleased: "a", v1alpha1.ContractPhaseFailed: "--all"} {
+		report(phase)
+		r := p.do(t.Context(), "request", "ended", selection)
+		require.Equal(t, 1, r.code)
+		require.Regexp(t, "nothing was requested: .* is "+string(phase)+".*kubectl infra undelete .*kubectl infra stage ", r.err)
+		require.Equal(t, "a=Released b=Staged", states(p.get(t, "ended")))
+	}
+
+	p.run(t, "stage", "ended/a")
+	c, err := client.New(p.Config)
+	require.NoError(t, err)
+	unseen := client.AsDeployment(p.get(t, "ended"))
+	brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	require.ErrorContains(t, c.CheckRequestable(brief, unseen, []string{"a"}), "is not Staged yet")
+	report(v1alpha1.ContractPhaseStaged)
+	require.NoError(t, c.CheckRequestable(t.Context(), unseen, []string{"a"}))
 }
 
 // afterRead is a RoundTripper that records the HTTP method of every request. It calls do() just
@@ -183,6 +205,7 @@ func TestChangingAnEndedJobWarns(t *testing.T) {
 	job.Status.Contracts = []v1alpha1.ContractStatus{{Name: "job", Phase: v1alpha1.ContractPhaseReleased}}
 	job.Status.EndedAt = new(metav1.Now())
 	d := client.AsDeployment(job)
+	require.ErrorContains(t, new(client.Client).CheckRequestable(t.Context(), d, nil), client.RerunAdvice)
 	for _, name := range []string{"stage", "request"} {
 		var warnings strings.Builder
 		(&contractCommand{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d, []string{"job"}, nil)

@@ -135,6 +135,7 @@ func TestPlugin(t *testing.T) {
 	p := plugin{testdev.Start(t, testdev.Options{})}
 	for name, run := range map[string]func(*testing.T, plugin){
 		"request, stage, release":    testStateCommands,
+		"request after the end":      testRequestOfAnEndedContract,
 		"a conflict is retried":      testConflictRetry,
 		"confirmation":               testConfirmation,
 		"dry run and output":         testDryRunAndOutput,
