@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -30,6 +31,8 @@ type Client struct {
 	hosting hosting.HostingV1alpha1Interface
 	// failFast limits the retries of reads. See FailFast.
 	failFast bool
+	// cached makes Get and Each read the server's cache. See ReadOrUseCache.
+	cached bool
 	// blockedTimeout replaces the constant of the same name in tests.
 	blockedTimeout time.Duration
 }
@@ -55,6 +58,25 @@ func (c *Client) FailFast() *Client {
 	return &quick
 }
 
+// ReadOrUseCache calls read with a FailFast client. If the server reports an outage, such as that of a
+// PDS, it repeats the call with a client that reads the server's cache, and prints a warning. The cache
+// cannot prove that an object is absent, so the outage is then the result.
+func (c *Client) ReadOrUseCache(warnings io.Writer, read func(*Client) error) error {
+	outage := read(c.FailFast())
+	unavailable := apierrors.IsServiceUnavailable(outage) || apierrors.IsTimeout(outage)
+	if !unavailable || apierrors.IsUnexpectedServerError(outage) {
+		return outage
+	}
+	cache := c.FailFast()
+	cache.cached = true
+	err := read(cache)
+	if IsAbsent(err) || IsOutage(err) {
+		return outage
+	}
+	fmt.Fprintf(warnings, "Warning: using the API server's cache, which may lack recent changes: %v\n", outage)
+	return err
+}
+
 func (c *Client) read(k *Kind) *rest.Request {
 	api := c.API.RESTClient()
 	if k.hosting {
@@ -77,7 +99,11 @@ func (k *Kind) codec() runtime.ParameterCodec {
 // Get reads an object of any kind.
 func (c *Client) Get(ctx context.Context, t Target) (runtime.Object, error) {
 	obj := t.Kind.new()
-	err := c.read(t.Kind).Name(t.Name).Do(ctx).Into(obj)
+	request := c.read(t.Kind).Name(t.Name)
+	if c.cached {
+		request.Param("resourceVersion", "0")
+	}
+	err := request.Do(ctx).Into(obj)
 	return obj, err
 }
 
@@ -111,6 +137,9 @@ func (c *Client) Each(ctx context.Context, k *Kind, o metav1.ListOptions, do fun
 // each is like Each, but also returns the resourceVersion of the list.
 func (c *Client) each(ctx context.Context, k *Kind, o metav1.ListOptions, do func(runtime.Object)) (string, error) {
 	o.Limit = pageSize
+	if c.cached {
+		o.ResourceVersion = "0"
+	}
 	for {
 		list := k.newList()
 		if err := c.read(k).VersionedParams(&o, k.codec()).Do(ctx).Into(list); err != nil {

@@ -60,6 +60,9 @@ func (c *Client) ListGuests(ctx context.Context, contracts *Client) (*GuestList,
 			l.sources = append(l.sources, s)
 		}
 	}
+	if c.cached && len(l.deployments) == 0 {
+		return nil, &absentError{message: "the cache has no deployments"}
+	}
 	return l, nil
 }
 

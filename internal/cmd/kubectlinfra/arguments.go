@@ -80,7 +80,11 @@ func (f *factory) guest(ctx context.Context, args []string) (*client.Client, cli
 		return nil, nil, err
 	}
 	defer f.reportSlowServer()()
-	g, err := c.FailFast().Guest(ctx, contracts, r, args[1:]...)
+	var g client.GuestRef
+	err = c.ReadOrUseCache(f.warnings, func(c *client.Client) (err error) {
+		g, err = c.Guest(ctx, contracts, r, args[1:]...)
+		return err
+	})
 	return contracts, g, err
 }
 

@@ -70,14 +70,18 @@ func (o *listOptions) run(ctx context.Context, f *factory, p *guestPrinter, sele
 		return err
 	}
 	stop := f.reportSlowServer()
-	l, err := c.FailFast().ListGuests(ctx, contracts)
+	var l *client.GuestList
+	err = c.ReadOrUseCache(o.Err, func(c *client.Client) (err error) {
+		l, err = c.ListGuests(ctx, contracts)
+		return err
+	})
 	stop()
 	if err != nil {
 		return err
 	}
 	for _, r := range refs {
 		if len(l.Guests(labels.Everything(), r)) == 0 {
-			if _, err := c.FindDeclared(ctx, r); err != nil {
+			if _, err := c.FailFast().FindDeclared(ctx, r); err != nil {
 				return err
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -124,4 +125,21 @@ func TestListIsEmptyOnlyWhileThePDSAnswers(t *testing.T) {
 	require.Empty(t, r.out)
 	require.Contains(t, r.err, "PDS unavailable")
 	require.Contains(t, p.do(t.Context(), "ssh", "dev").err, "PDS unavailable")
+}
+
+func TestListAndLoginUseTheCacheDuringAPDSOutage(t *testing.T) {
+	t.Parallel()
+	pds := testpds.StartDev(t, testpds.Options{Accounts: []string{"alice"}})
+	p := plugin{testdev.Start(t, testdev.Options{PDS: pds, Controller: true, Guests: testguest.Program(t)})}
+	p.run(t, "create", "web", "--public")
+	p.run(t, "create", "brief", "--ttl=1h", "--public")
+	pds.Stop()
+	for command, want := range map[string]string{
+		"list": `\nweb +Running `, "ssh web -- hostname": "^web\n$", "exec brief -- hostname": "^brief\n$", "scp einf/brief:/etc/passwd " + t.TempDir(): "^$",
+	} {
+		r := p.do(t.Context(), strings.Fields(command)...)
+		assert.Zero(t, r.code, r.err)
+		assert.Regexp(t, want, r.out, command)
+		assert.Regexp(t, "Warning: using the API server's cache.*PDS unavailable", r.err, command)
+	}
 }

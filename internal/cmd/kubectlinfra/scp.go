@@ -2,6 +2,7 @@ package kubectlinfra
 
 import (
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -110,14 +111,19 @@ func (f *factory) scpGuest(ctx context.Context, guest string) ([]string, error) 
 	if err != nil {
 		return nil, err
 	}
-	switch d, err := c.FailFast().Deployment(ctx, r.Target); {
-	case err == nil && slices.Contains(d.ContractNames(), declared[1]):
+	var declares bool
+	err = c.ReadOrUseCache(io.Discard, func(c *client.Client) error { // The login prints the warning.
+		d, err := c.Deployment(ctx, r.Target)
+		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+			return nil
+		}
+		declares = err == nil && slices.Contains(d.ContractNames(), declared[1])
+		return err
+	})
+	if declares {
 		return declared, nil
-	case err == nil, apierrors.IsNotFound(err), apierrors.IsForbidden(err):
-		return []string{guest}, nil
-	default:
-		return nil, err
 	}
+	return []string{guest}, err
 }
 
 // bracketed encloses an IPv6 address in brackets, as scp and sftp require.

@@ -59,7 +59,11 @@ func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 	if err != nil {
 		return fmt.Errorf("%w: run kubectl infra ssh-config --domain=%s --overwrite with the right context, and with --file if you used it before", err, d.name())
 	}
-	found, err := deployments.Deployment(ctx, t)
+	var found *client.Deployment
+	err = deployments.ReadOrUseCache(f.warnings, func(c *client.Client) (err error) {
+		found, err = c.Deployment(ctx, t)
+		return err
+	})
 	if err != nil {
 		return err
 	}
