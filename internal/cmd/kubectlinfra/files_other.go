@@ -16,3 +16,5 @@ func ownedByUser(fs.FileInfo) bool { return false }
 func checkConfigurable(string) error {
 	return errors.New("ssh-config requires Linux or macOS: run it in WSL, or use kubectl infra ssh, scp and sftp")
 }
+
+func isBrokenPipe(*os.File) bool { return false }

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // lockFile waits for an exclusive lock, which lasts until f is closed.
@@ -41,4 +43,14 @@ func checkConfigurable(file string) error {
 		return fmt.Errorf("%s belongs to another user: run the command as that user, without sudo", dir)
 	}
 	return err
+}
+
+// isBrokenPipe reports whether f is a pipe whose reader has closed it.
+func isBrokenPipe(f *os.File) bool {
+	if info, err := f.Stat(); err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
+		return false
+	}
+	state := []unix.PollFd{{Fd: int32(f.Fd()), Events: unix.POLLOUT}}
+	_, err := unix.Poll(state, 0)
+	return err == nil && state[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0
 }

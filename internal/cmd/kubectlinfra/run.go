@@ -3,6 +3,9 @@ package kubectlinfra
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +19,8 @@ import (
 const (
 	// interrupted is the exit code after Ctrl-C, as in a shell.
 	interrupted = 130
+	// brokenPipe is the exit code after SIGPIPE, as in a shell.
+	brokenPipe = 141
 	// releaseTimeout limits the time to delete the deployment at the end of a run.
 	releaseTimeout = 15 * time.Second
 )
@@ -34,7 +39,8 @@ func newRun(f *factory, s Streams) *cobra.Command {
 		Use:   "run [-- COMMAND...]",
 		Short: "Request a temporary guest, open a shell or run a command in it, and release it",
 		Long: "Request a temporary guest, open a shell or run a command in it, and release it. The exit code is that of the shell or " +
-			"command, 1 if no guest became ready, 130 after Ctrl-C, and 255 if the connection failed.\n\n" + joinHelp + "\n\n" +
+			"command, 1 if no guest became ready, 130 after Ctrl-C, 141 if the reader of its output has exited, " +
+			"and 255 if the connection failed.\n\n" + joinHelp + "\n\n" +
 			"The guest and its disk are deleted when the command ends, when you press Ctrl-C, or at the latest after --ttl. " +
 			"The guest belongs to a private EphemeralInfra, so neither the command nor the user data is published.\n\n" +
 			"If the connection is lost, the guest restarts or the terminal closes, the guest is kept until --ttl. A shell at a terminal " +
@@ -66,6 +72,10 @@ func newRun(f *factory, s Streams) *cobra.Command {
 
 func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []string) error {
 	ctx := cmd.Context()
+	// A message to a closed pipe must not end this process before it has released the guest.
+	pipes := make(chan os.Signal, 1)
+	signal.Notify(pipes, syscall.SIGPIPE)
+	defer signal.Stop(pipes)
 	guest, err := o.guest(cmd, f, s)
 	if err != nil {
 		return err

@@ -172,6 +172,9 @@ func (r *runSession) connect(ctx context.Context, d *client.Deployment) (outcome
 	case ctx.Err() != nil || log.interrupted():
 		return canceled, err
 	}
+	if out, ok := r.rawOut.(*os.File); ok && log.signaled() && isBrokenPipe(out) {
+		return exited, &exit{code: brokenPipe}
+	}
 	return lost, failure("the result of the session is unknown, because the connection was lost, the guest stopped or a signal killed the command")
 }
 

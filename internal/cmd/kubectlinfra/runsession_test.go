@@ -147,6 +147,14 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 		r.exits(t, 255)
 		released(t, r)
 	})
+	t.Run("a closed pipe releases the guest", func(t *testing.T) {
+		for _, redirection := range []string{"", "2>&1"} {
+			r := p.startRun(t, `{ "$0" "$@" `+redirection+`; echo "code $?" >&2; } | head -1; exit`, "yes")
+			r.exits(t, 0)
+			require.Contains(t, r.out.String(), "code 141")
+			released(t, r)
+		}
+	})
 	t.Run("Ctrl-C releases the guest", func(t *testing.T) {
 		r := p.startRun(t, "", record+"sleep 600")
 		r.shows(t, "started")

@@ -23,6 +23,9 @@ func (l sshLog) has(texts ...string) bool {
 // exitedWith255 reports whether the remote command has exited with the code 255.
 func (l sshLog) exitedWith255() bool { return slices.Contains(l, "debug1: Exit status 255") }
 
+// signaled reports whether a signal has ended the remote command. The log does not name the signal.
+func (l sshLog) signaled() bool { return l.has(" rtype exit-signal ") }
+
 // interrupted reports whether ssh has received SIGINT.
 func (l sshLog) interrupted() bool { return slices.Contains(l, "Killed by signal 2.") }
 
