@@ -3,6 +3,7 @@ package dev
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -100,7 +101,11 @@ func (o *Options) addProviders(ctx context.Context, providers manager.Providers,
 	}
 	providers[local.Name] = here
 	if o.Guests == GuestsLocal {
-		return "local processes", hostingv1alpha1.OfferedImage{Name: localImage, Description: "The programs of the machine that runs the dev server"}, nil
+		how = "local processes"
+		if os.Geteuid() != 0 {
+			how += " with only one user ID (chown, apt and initdb require --guests qemu)"
+		}
+		return how, hostingv1alpha1.OfferedImage{Name: localImage, Description: "The programs of the machine that runs the dev server"}, nil
 	}
 	machines, err := newMachines(o, agent)
 	if err != nil {

@@ -30,7 +30,7 @@ func newExec(f *factory, s Streams) *cobra.Command {
 			"special meaning. To use a shell, run sh -c.\n\n" +
 			"The program reads this command's standard input. The exit code is that of the program, or 255 if the connection failed.",
 		Example: "  kubectl infra exec dev -- touch 'my notes.txt'\n  kubectl infra exec dev -- sh -c 'cd /etc && pwd'\n" +
-			"  kubectl infra exec -it dev -- top\n  tar -c src | kubectl infra exec dev -- tar -x",
+			"  kubectl infra exec -it dev -- top\n  tar -c src | kubectl infra exec dev -- tar -x --no-same-owner",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at := cmd.ArgsLenAtDash()
 			if at < 1 || at > 2 || at == len(args) {

@@ -46,7 +46,7 @@ func newRun(f *factory, s Streams) *cobra.Command {
 			"If the connection is lost, the guest restarts or the terminal closes, the guest is kept until --ttl. A shell at a terminal " +
 			"reconnects for up to --timeout. A command is never started twice: the plugin prints how to return to the guest and how to end it.",
 		Example: "  kubectl infra run\n  kubectl infra run --bidder bob.example.com --cpu 4 --memory 8Gi -- nproc\n" +
-			"  tar -c src | kubectl infra run --ttl 3h -- 'tar -x && make -C src test'",
+			"  tar -c src | kubectl infra run --ttl 3h -- 'tar -x --no-same-owner && make -C src test'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
 				return usage(cmd, "unexpected argument %q: put the command after --", args[0])

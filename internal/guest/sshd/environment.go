@@ -42,13 +42,25 @@ func (s *session) acceptsVariable(name string) bool {
 	return s.rights.Command == "" || name == "LANG" || strings.HasPrefix(name, "LC_")
 }
 
-// messageOfTheDay returns /etc/motd for a terminal, unless the user has turned it off.
+// messageOfTheDay returns /etc/motd and the userIDNotice for a terminal, unless the user has turned them off.
 func messageOfTheDay(user *account.Account) []byte {
 	if _, err := os.Stat(filepath.Join(user.Home, ".hushlogin")); err == nil {
 		return nil
 	}
 	message, _ := os.ReadFile("/etc/motd") // the file is optional
+
+	uidMap, _ := os.ReadFile("/proc/self/uid_map") // a kernel without user namespaces lacks the file
+	message = append(message, userIDNotice(string(uidMap))...)
 	return bytes.ReplaceAll(message, []byte("\n"), []byte("\r\n"))
+}
+
+// userIDNotice explains the limits of a guest whose user namespace maps a single ID.
+func userIDNotice(uidMap string) string {
+	if fields := strings.Fields(uidMap); len(fields) != 3 || fields[2] != "1" {
+		return ""
+	}
+	return "This guest has only one user ID, so programs that change users or owners fail, such as apt and initdb.\n" +
+		"Use `tar --no-same-owner` and `rsync --no-owner --no-group`, or rent a virtual machine.\n"
 }
 
 // maintenanceNotice returns the text that tells a user at a terminal how to repair the guest.
