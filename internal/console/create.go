@@ -91,6 +91,9 @@ func (s *Server) parseForm(ctx context.Context, n *NewGuest) *form {
 	})
 	f.field("script", "user-data", n.Script, func(value string) (string, error) {
 		f.UserData = value + "\n"
+		if err := client.CheckUserData(f.UserData); err != nil {
+			return "", fmt.Errorf("the guest would reject this script: %w", err)
+		}
 		return "FILE", nil
 	})
 	for line := range strings.Lines(n.Data) {
@@ -139,15 +142,11 @@ func (s *Server) create(r *http.Request, n *NewGuest) (*Result, error) {
 		return nil, err
 	}
 	result := &Result{Message: d.Name + " is valid.", Command: s.opts.command(f.format, f.args...), YAML: string(manifest)}
-	err = s.checkScript(ctx, d, f)
-	writes := err == nil && len(f.errors) == 0 && !n.DryRun
-	if err == nil && len(f.errors) == 0 {
-		_, err = c.Create(ctx, d, n.DryRun)
-	}
+	_, err = c.Create(ctx, d, n.DryRun)
 	switch {
-	case len(f.errors) > 0, addCauses(f.errors, err):
+	case addCauses(f.errors, err):
 		return nil, invalid
-	case err != nil && !writes:
+	case err != nil && n.DryRun:
 		return nil, err
 	case err != nil:
 		return nil, afterWrite(err)
@@ -156,22 +155,6 @@ func (s *Server) create(r *http.Request, n *NewGuest) (*Result, error) {
 	}
 	result.Warnings = warningsOf(ctx)
 	return result, nil
-}
-
-// checkScript marks a startup script that every guest would reject. The API server only warns about
-// such a script, so the check requires a dry run.
-func (s *Server) checkScript(ctx context.Context, d *client.Deployment, f *form) error {
-	if f.UserData == "" {
-		return nil
-	}
-	ctx = context.WithValue(ctx, warningsKey{}, &warnings{}) // The next request repeats the other warnings.
-	_, err := s.opts.Client.Create(ctx, d, true)
-	for _, warning := range warningsOf(ctx) {
-		if _, reason, found := strings.Cut(warning, ".userData: the guest will reject it: "); found {
-			f.errors["script"] = "the guest would reject this script: " + reason
-		}
-	}
-	return err
 }
 
 // addCauses assigns the causes of a validation error to the form's fields. It reports whether each cause has a field.

@@ -82,6 +82,9 @@ func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (client.Gu
 	if guest.UserData, err = readScript("--user-data", o.userData, "a cloud-config or a script"); err != nil {
 		return guest, err
 	}
+	if err := client.CheckUserData(guest.UserData); err != nil {
+		return guest, fmt.Errorf("--user-data %q: %w; no guest was requested, so correct the file and try again", o.userData, err)
+	}
 	if o.userData != "" && guest.UserData == "" {
 		fmt.Fprintf(s.Err, "Warning: --user-data %q is empty, so the guest gets no user data; specify a cloud-config or a script, or omit the flag\n", o.userData)
 	}
