@@ -83,3 +83,11 @@ func TestSCPRefusesTwoGuests(t *testing.T) {
 		assert.Contains(t, runOffline(t, append([]string{"scp", emptyKubeconfig(t)}, strings.Fields(args)...)...).err, want, args)
 	}
 }
+
+func TestUnknownCommandsGetSuggestions(t *testing.T) {
+	for command, want := range map[string]string{
+		"shell dev": "ssh", "info dev": "tree", "launch --name dev": "create", "lsit -o wide": "list", "host evcit a --now": "evict",
+	} {
+		assert.Regexp(t, "^error: unknown command .*; similar commands: .*"+want, runOffline(t, strings.Fields(command)...).err)
+	}
+}

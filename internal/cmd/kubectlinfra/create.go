@@ -38,8 +38,9 @@ type createOptions struct {
 func newCreate(f *factory, s Streams) *cobra.Command {
 	o := &createOptions{Streams: s}
 	cmd := &cobra.Command{
-		Use:   "create NAME[/CONTRACT]",
-		Short: "Create a guest that stays until you delete it",
+		Use:        "create NAME[/CONTRACT]",
+		SuggestFor: []string{"launch", "new"},
+		Short:      "Create a guest that stays until you delete it",
 		Long: "Create a guest that stays until you delete it, and wait until you can log in. The guest belongs to a private Infra, " +
 			"and keeps its disk if it powers off. Its host, size and addresses are public in any case.\n\n" +
 			"With NAME/CONTRACT, the guest is added to the Infra NAME, which is created if necessary. The guests of one Infra can --connect to each other.\n\n" +

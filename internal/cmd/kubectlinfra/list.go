@@ -22,9 +22,10 @@ type listOptions struct {
 func newList(f *factory, s Streams) *cobra.Command {
 	o := &listOptions{Streams: s}
 	cmd := &cobra.Command{
-		Use:     "list [NAME...]",
-		Aliases: []string{"ls"},
-		Short:   "List your guests",
+		Use:        "list [NAME...]",
+		Aliases:    []string{"ls"},
+		SuggestFor: []string{"info", "ps"},
+		Short:      "List your guests",
 		Long: "List the guests of all Infras and EphemeralInfras, with one row for each contract. Every command accepts the names " +
 			"in the first column. With --ephemeral, only the guests of EphemeralInfras are listed.\n\n" +
 			"SIZE is the requested size, or \"default\" if the host has chosen it. ADDRESS is the SSH endpoint. TIME LEFT counts down " +

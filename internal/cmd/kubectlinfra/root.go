@@ -81,6 +81,9 @@ func newRoot(s Streams) *cobra.Command {
 	root.SetOut(s.hints())
 	root.SetErr(s.Err)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
+			return noCommand(cmd, args) // The flag belongs to an unknown command.
+		}
 		return fmt.Errorf("%w\nSee '%s --help' for usage.", err, cmd.CommandPath()) //nolint:revive,staticcheck // this is kubectl's format
 	})
 	f := newFactory(root.PersistentFlags(), s.Err)

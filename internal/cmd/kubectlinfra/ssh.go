@@ -15,8 +15,9 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 	var terminal int
 	var user string
 	cmd := &cobra.Command{
-		Use:   "ssh (NAME | TYPE/NAME) [CONTRACT] [-- COMMAND...]",
-		Short: "Log in to a contract's guest, or run a command in it",
+		Use:        "ssh (NAME | TYPE/NAME) [CONTRACT] [-- COMMAND...]",
+		SuggestFor: []string{"shell", "sh", "connect", "attach"},
+		Short:      "Log in to a contract's guest, or run a command in it",
 		Long: "Log in to a contract's guest, or run a command in it, using OpenSSH's ssh.\n\n" + joinHelp + "\n\n" +
 			"To log in as another user than root, use USER@NAME or -l. You do not need your own key. The command generates one, and the API server signs a certificate that is valid " +
 			"for ten minutes. The guest is verified against the host key in the bidder's receipt.",

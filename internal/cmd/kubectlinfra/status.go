@@ -26,8 +26,9 @@ type statusOptions struct {
 func newStatus(f *factory, s Streams) *cobra.Command {
 	o := &statusOptions{Streams: s}
 	cmd := &cobra.Command{
-		Use:   "status [NAME...]",
-		Short: "Show what needs attention",
+		Use:        "status [NAME...]",
+		SuggestFor: []string{"info"},
+		Short:      "Show what needs attention",
 		Long: "Show the problems of your guests, accounts and offers, each with its deadline and a remedy. With names, show only the " +
 			"problems of those guests. The exit code is 1 if there is a problem.\n\n" +
 			"A guest that was lost with some of its data stays a problem for seven days, or until you dismiss the loss.",

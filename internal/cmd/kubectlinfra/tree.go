@@ -19,8 +19,9 @@ import (
 func newTree(f *factory, s Streams) *cobra.Command {
 	allowed := []*client.Kind{client.Infras, client.EphemeralInfras, client.InfraCollections, client.EphemeralInfraCollections}
 	return &cobra.Command{
-		Use:   "tree (NAME | TYPE/NAME)...",
-		Short: "Show a deployment with its contracts, ComputeContracts and receipts",
+		Use:        "tree (NAME | TYPE/NAME)...",
+		SuggestFor: []string{"info", "describe", "inspect"},
+		Short:      "Show a deployment with its contracts, ComputeContracts and receipts",
 		Long: "Show a deployment with its contracts, their ComputeContracts and the bidders' receipts, or show a collection " +
 			"with the deployments that it serves.\n\n" +
 			"Conditions that need attention are listed below the tree.",
