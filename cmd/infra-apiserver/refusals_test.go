@@ -159,7 +159,7 @@ func TestRefusalsOfDev(t *testing.T) {
 		{pds("pds.example", did, some), []string{"--pds", `"pds.example"`, "use the form https://"}},
 		{pds("https://u:hunter2@pds.example", did, some), []string{"--pds", "pds.example"}},
 		{pds(url+"/xrpc", did, some), []string{"--pds", "/xrpc", "base URL"}},
-		{pds(url, "@alice.example", some), []string{"--identifier", `"@alice.example"`, "without '@'"}},
+		{pds(url, "alice", some), []string{"--identifier", `"alice"`, "alice.example.com"}},
 		{pds(url, did, none), []string{"--password-file", none, "no such file", "readable file"}},
 		{pds(url, did, files), []string{"--password-file", files, "is a directory"}},
 		{pds(url, did, empty), []string{"--password-file", empty, "is empty"}},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -22,11 +23,15 @@ type Identities interface {
 	ResolveHandle(ctx context.Context, handle string) (*identity.Identity, error)
 }
 
-// ParseAccount validates and normalizes a DID or handle that a user has entered. It checks only the
-// syntax. An error message starts with the invalid value.
+// profileURL matches the address of an account's page in an app such as bsky.app, and captures the account.
+var profileURL = regexp.MustCompile(`^(?:https?://)?[^/]+/profile/([^/?#]+)/?(?:[?#].*)?$`)
+
+// ParseAccount returns the normalized DID or handle that a user has entered, alone or in a profile URL.
+// It checks only the syntax. An error message starts with the invalid value.
 func ParseAccount(name string) (string, error) {
 	// Handles that are copied from a profile page start with @ and are wrapped in text direction marks.
-	id, err := syntax.ParseAtIdentifier(strings.TrimPrefix(strings.Trim(name, " \u202a\u202c"), "@"))
+	account := profileURL.ReplaceAllString(strings.Trim(name, " \u202a\u202c"), "$1")
+	id, err := syntax.ParseAtIdentifier(strings.TrimPrefix(account, "@"))
 	if err != nil {
 		return "", fmt.Errorf("%.256q: not a handle or a DID: use the form alice.example.com or did:plc:ewvi7nxzyoun6zhxrhs64oiz", name)
 	}

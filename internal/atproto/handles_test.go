@@ -52,6 +52,10 @@ func TestResolveAccount(t *testing.T) {
 		"alice":                          `"alice": not a handle or a DID`,
 		"alcie.example.com":              `"alcie.example.com": no account has this handle`,
 		"former.example.com":             `"former.example.com": the account does not confirm this handle`,
+
+		"https://bsky.app/profile/alice.example.com":    "did:web:alice.example.com",
+		"bsky.app/profile/did:web:bob.example.com/?a=b": "did:web:bob.example.com",
+		"https://bsky.app/profile/":                     `"https://bsky.app/profile/": not a handle or a DID`,
 	} {
 		got, err := ResolveAccount(t.Context(), &fakeIdentities{}, input)
 		if err != nil {

@@ -6,8 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/bluesky-social/indigo/atproto/syntax"
-
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
@@ -96,9 +95,10 @@ func (o *Options) checkPDS() []error {
 			errs = append(errs, fmt.Errorf("%s %q: not a base URL: use the form https://pds.example.com", f.flag, withoutPassword(f.value)))
 		}
 	}
-	if _, err := syntax.ParseAtIdentifier(o.Identifier); o.Identifier != "" && err != nil {
-		errs = append(errs, fmt.Errorf("--identifier %q: neither a handle nor a DID: use the form alice.example.com (without "+
-			"'@') or did:plc:ewvi7nxzyoun6zhxrhs64oiz", o.Identifier))
+	if account, err := atproto.ParseAccount(o.Identifier); err == nil {
+		o.Identifier = account
+	} else if o.Identifier != "" {
+		errs = append(errs, fmt.Errorf("--identifier %w", err))
 	}
 	if o.PasswordFile != "" {
 		if _, err := readPassword(o.PasswordFile); err != nil {
