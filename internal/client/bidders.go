@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,8 +15,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// AnnotationBidders on an AtprotoRepo lists the accounts from which a standalone service requests
+// guests, separated by commas. It only informs clients, and allows nothing.
+const AnnotationBidders = "socialweb.computer/bidders"
+
 // Bidders returns the sorted DIDs of the following accounts:
 //
+//   - the bidders in AnnotationBidders;
 //   - the bidders that are listed in the cluster's contracts;
 //   - the bidders that have bid on those contracts;
 //   - the accounts of the cluster's own offers.
@@ -23,7 +29,7 @@ func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, erro
 	var out []string
 	add := func(dids ...string) {
 		for _, did := range dids {
-			if did != "" && !slices.Contains(out, did) {
+			if strings.HasPrefix(did, "did:") && !slices.Contains(out, did) {
 				out = append(out, did)
 			}
 		}
@@ -47,6 +53,12 @@ func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, erro
 		}
 	})
 	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) {
+		return nil, err
+	}
+	err = c.Each(ctx, AtprotoRepos, metav1.ListOptions{}, func(o runtime.Object) {
+		add(strings.Split(o.(*v1alpha1.AtprotoRepo).Annotations[AnnotationBidders], ",")...)
+	})
+	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, err
 	}
 	offers, err := c.offerAccounts(ctx)

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -16,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
@@ -77,7 +79,7 @@ func (r *reloader) reload(ctx context.Context, running installation.Running, dat
 	if r.applied = next; !equality.Semantic.DeepEqual(next, file) {
 		log.Info("The configuration has changes that take effect only when you restart the service")
 	}
-	return nil
+	return announceBidders(ctx, running, next.Request)
 }
 
 // withAccountsOf returns a copy of c whose account lists come from the given configuration. A list
@@ -105,7 +107,7 @@ func (c *Config) digest() string {
 }
 
 func setRequesters(ctx context.Context, running installation.Running, requesters []string) error {
-	client, err := hostingclient.NewForConfig(running.Server)
+	api, err := hostingclient.NewForConfig(running.Server)
 	if err != nil {
 		return err
 	}
@@ -113,6 +115,24 @@ func setRequesters(ctx context.Context, running installation.Running, requesters
 	if err != nil {
 		return err
 	}
-	_, err = client.ComputeOffers().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: name})
+	_, err = api.ComputeOffers().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: name})
+	return framework.IgnoreGone(err)
+}
+
+// announceBidders tells `kubectl infra offers` about request.bidders. The request may be nil.
+func announceBidders(ctx context.Context, running installation.Running, request *Request) error {
+	c, err := client.New(running.Server)
+	if err != nil {
+		return err
+	}
+	annotations := map[string]any{client.AnnotationBidders: nil}
+	if request != nil {
+		annotations[client.AnnotationBidders] = strings.Join(request.Bidders, ",")
+	}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
+	if err != nil {
+		return err
+	}
+	_, err = c.API.AtprotoRepos().Patch(ctx, installation.RepoName, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: name})
 	return framework.IgnoreGone(err)
 }

@@ -1,12 +1,18 @@
 package standalone
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/tools/clientcmd"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 func TestAccountsChangeWithoutARestart(t *testing.T) {
@@ -31,4 +37,27 @@ func TestAccountsChangeWithoutARestart(t *testing.T) {
 	m.run("offer-to", "--remove", m.did())
 	m.awaitRequesters(0)
 	require.Equal(t, "running\n", m.plugin("ssh", "web", "--", "echo running"))
+}
+
+// The service has neither an offer nor a contract, so only its configuration names the host.
+func TestOffersListsTheConfiguredBidders(t *testing.T) {
+	m := newMachine(t)
+	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request-from", m.did()+",vouched"))
+	m.start()
+	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(m.home, ".kube", "config"))
+	require.NoError(t, err)
+	c, err := client.New(config)
+	require.NoError(t, err)
+	await := func(want ...string) {
+		testwait.Until(t, "the bidders", func() error {
+			got, err := c.Bidders(t.Context(), c)
+			if err == nil && !slices.Equal(got, want) {
+				return fmt.Errorf("got %q, want %q", got, want)
+			}
+			return err
+		})
+	}
+	await(m.did())
+	m.run("request-from", "--remove", m.did())
+	await()
 }
