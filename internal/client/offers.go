@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
@@ -127,7 +128,7 @@ func sizeOf(s *socialweb.MarketRfp_Size) string {
 		what  string
 	}{{s.MemoryBytes, "memory"}, {s.StorageBytes, "storage"}} {
 		if b.bytes != nil {
-			parts = append(parts, resource.NewQuantity(*b.bytes, resource.BinarySI).String()+" "+b.what)
+			parts = append(parts, units.FormatSize(*b.bytes)+" "+b.what)
 		}
 	}
 	return strings.Join(parts, ", ")

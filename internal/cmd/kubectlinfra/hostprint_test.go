@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/resource"
 )
 
 // Two guests have the same diagnostic code. The listing must print its remedy once.
@@ -25,4 +26,8 @@ func TestHostExplainsEachProblemOnce(t *testing.T) {
 	t.Cleanup(server.Close)
 	r := runOffline(t, "host", emptyKubeconfig(t), "--server", server.URL)
 	require.Equal(t, 1, strings.Count(r.out, "\nLedgerMissing: restore the ledger\n"), r.out+r.err)
+}
+
+func TestSizesHaveReadableUnits(t *testing.T) {
+	require.Equal(t, "memory=2G,storage=10Gi", sizeCell(nil, new(resource.MustParse("1953125Ki")), new(resource.MustParse("10Gi"))))
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
 // gap is the number of spaces between columns, as in kubectl.
@@ -59,10 +60,14 @@ func agoCell(now, at time.Time) string {
 
 func sizeCell(cpu, memory, storage *resource.Quantity) string {
 	var parts []string
-	for i, q := range []*resource.Quantity{cpu, memory, storage} {
-		if q != nil {
-			parts = append(parts, []string{"cpu=", "memory=", "storage="}[i]+q.String())
-		}
+	if cpu != nil {
+		parts = append(parts, "cpu="+cpu.String())
+	}
+	if memory != nil {
+		parts = append(parts, "memory="+units.FormatSize(memory.Value()))
+	}
+	if storage != nil {
+		parts = append(parts, "storage="+units.FormatSize(storage.Value()))
 	}
 	return cmp.Or(strings.Join(parts, ","), "default")
 }

@@ -17,12 +17,21 @@ func requestedSize(s *socialweb.MarketRfp_Size) (size guestsize.Size) {
 		size.CPU = resource.NewMilliQuantity(*s.CpuMillis, resource.DecimalSI)
 	}
 	if s.MemoryBytes != nil {
-		size.Memory = resource.NewQuantity(*s.MemoryBytes, resource.BinarySI)
+		size.Memory = byteQuantity(*s.MemoryBytes)
 	}
 	if s.StorageBytes != nil {
-		size.Storage = resource.NewQuantity(*s.StorageBytes, resource.BinarySI)
+		size.Storage = byteQuantity(*s.StorageBytes)
 	}
 	return size
+}
+
+// byteQuantity chooses the unit that gives the shorter text, such as 2G instead of 1953125Ki.
+func byteQuantity(bytes int64) *resource.Quantity {
+	format := resource.BinarySI
+	if bytes%1e6 == 0 && bytes%(1<<20) != 0 {
+		format = resource.DecimalSI
+	}
+	return resource.NewQuantity(bytes, format)
 }
 
 // setSize gives a workload the effective size of an rfp, so that quotas count that size.
