@@ -69,7 +69,8 @@ func TestAStoppedGuestCanBeStarted(t *testing.T) {
 	}
 }
 
-func TestSummaryHasTheAcceptedPriceAndTheEarliestEnd(t *testing.T) {
+// A controller that writes no status.states has this fixed sentence. Package lifecycle tests the current controller.
+func TestLegacySummaryReadsTheEndFromTheCondition(t *testing.T) {
 	job, contracts := deployedPair()
 	job.Status.ExpiresAt = new(metav1.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC))
 	contracts["a"].Status.Winner = "did:plc:host"

@@ -135,3 +135,21 @@ func TestLossOutlivesItsGuestForSevenDays(t *testing.T) {
 	w.settle()
 	require.Empty(t, w.d.Status.Losses)
 }
+
+func TestStateHasTheAcceptedPriceAndTheEarliestEnd(t *testing.T) {
+	w := servingWorld(t)
+	cc, end := w.guests[0], metav1.NewTime(w.now.Add(48*time.Hour))
+	w.contract().Replace = ""
+	cc.Status.Attempt = &v1alpha1.ContractAttempt{Bids: []v1alpha1.ConsideredBid{
+		{Bidder: hostB, Price: "9 EUR/hour", Lost: "too expensive"}, {Bidder: hostA, Price: "0.05 EUR/hour"},
+	}}
+	cc.Status.EndsAt = &end
+	cc.Status.Conditions = append(cc.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonNotice})
+	state := w.expectState(v1alpha1.GuestEnding, v1alpha1.ReasonNotice)
+	require.Equal(t, "0.05 EUR/hour", state.Price)
+	require.Equal(t, &end, state.EndsAt)
+
+	earlier, later := metav1.NewTime(end.Add(-time.Hour)), metav1.NewTime(end.Add(time.Hour))
+	require.Equal(t, &earlier, endOf(cc, &earlier))
+	require.Equal(t, &end, endOf(cc, &later))
+}

@@ -39,6 +39,7 @@ func TestEvictedGuestGetsNoticeAndKeepsItsDisk(t *testing.T) {
 
 	setEviction(`{"at":"2100-01-01T00:00:00Z","reason":"too loud"}`)
 	require.Regexp(t, "2100-01-01T00:00:00Z.*too loud", awaitEnding(true).Message)
+	require.Equal(t, "free 2100-01-01T00:00:00Z", w.run(t, "list", "web/front", "-o", "jsonpath={.items[0].price} {.items[0].endsAt}"))
 	require.Regexp(t, "^Warning: .*2100-01-01T00:00:00Z.*too loud\n$", w.do(t.Context(), "exec", "root@web", "--", "true").err)
 	w.run(t, "scp", "root@web:file", t.TempDir())
 	require.NotZero(t, w.do(t.Context(), "exec", "stranger@web", "--", "true").code, "the login must use the given user")
