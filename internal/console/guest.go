@@ -202,6 +202,8 @@ func progress(g *guest) string {
 		return "Waiting for bids"
 	case g.State == client.StateStarting && g.Status.Reason == v1alpha1.ReasonChecksPending:
 		return "Waiting for the checks to pass"
+	case g.State == client.StateStarting && g.Status.Reason == v1alpha1.ReasonRestoring:
+		return "Running data.prepare"
 	case g.State == client.StateStarting:
 		return "The host is starting the guest"
 	case g.State == client.StateRestoring:

@@ -139,11 +139,14 @@ func (o *Observed) guestState(r result, status *v1alpha1.EphemeralInfraStatus) v
 func (r result) requestState() v1alpha1.GuestStatus {
 	cc := r.current
 	lacksData := compute.DeclaresData(cc) && !compute.OwnsData(cc)
+	unprepared := cc.Spec.Prepare != "" && !compute.Data(cc).Prepared
 	switch failure := compute.DataFailure(cc.Status.Conditions, v1alpha1.ConditionRestored); {
 	case r.move != nil:
 		return r.movingState()
 	case lacksData && failure != nil:
 		return because(v1alpha1.GuestRestoreFailed, failure)
+	case lacksData && cc.Status.Receipt != nil && unprepared:
+		return inState(v1alpha1.GuestStarting, v1alpha1.ReasonRestoring, "data.prepare runs before the guest receives its data")
 	case lacksData && cc.Status.Receipt != nil:
 		return inState(v1alpha1.GuestRestoring, v1alpha1.ReasonRestoring, "the user data runs after the restore")
 	case cc.Status.Winner != "":

@@ -153,3 +153,16 @@ func TestStateHasTheAcceptedPriceAndTheEarliestEnd(t *testing.T) {
 	require.Equal(t, &earlier, endOf(cc, &earlier))
 	require.Equal(t, &end, endOf(cc, &later))
 }
+
+func TestGuestIsStartingUntilItIsPrepared(t *testing.T) {
+	w := newDataWorld(t)
+	w.contract().Data.Prepare = "#!/bin/sh\n"
+	w.agree()
+	w.settle()
+	w.place(w.guests[0], hostA)
+	require.Contains(t, w.expectState(v1alpha1.GuestStarting, v1alpha1.ReasonRestoring).Message, "data.prepare")
+	data := compute.Data(w.guests[0])
+	data.Prepared = true
+	w.guests[0].Status.Data = &data
+	w.expectState(v1alpha1.GuestRestoring, v1alpha1.ReasonRestoring)
+}
