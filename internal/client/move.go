@@ -85,7 +85,7 @@ func (p *guestPair) confirmMove(ctx context.Context, host string, o *DataOptions
 		if err := p.checkHandover(); err != nil {
 			return err
 		}
-		fate = "Only " + p.paths() + " is moved, and the user data runs again."
+		fate = "Only the data in " + p.paths() + " is moved, and the user data runs again."
 	}
 	if !p.running() {
 		return nil

@@ -35,6 +35,7 @@ func progressOf(d *Deployment) (Progress, error) {
 	if state == nil {
 		state = legacyRequest(d)
 	}
+	lacksSecret := first(d.Status.States, func(s v1alpha1.GuestStatus) bool { return s.Reason == v1alpha1.ReasonSecretMissing })
 	switch configured := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsConfigured); {
 	case status.Phase == v1alpha1.ContractPhaseFailed:
 		return Progress{}, fmt.Errorf("no guest was provided: %s", printable.Line(status.Message))
@@ -42,6 +43,8 @@ func progressOf(d *Deployment) (Progress, error) {
 		return Progress{}, errors.New("the guest was released or deleted before it was ready")
 	case status.Phase == v1alpha1.ContractPhaseReleased || d.Meta.DeletionTimestamp != nil:
 		return Progress{}, errors.New("the guest ended before the command started: check that the user data does not power it off, and that --ttl is long enough")
+	case lacksSecret.State == v1alpha1.GuestRequesting:
+		return Progress{}, fmt.Errorf("contract %s gets its guest as soon as its Secret can be read: %s", lacksSecret.Contract, printable.Line(lacksSecret.Message))
 	case configured != nil && configured.Status == metav1.ConditionFalse:
 		return Progress{}, errors.New(printable.Line(configured.Message))
 	case status.Phase == v1alpha1.ContractPhaseDeployed && meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionGuestStopped):

@@ -28,10 +28,10 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size v1alpha1.Comp
 		fate, err = "The guest loses all files outside "+p.paths()+".", p.checkHandover()
 	}
 	if p.running() {
-		o.Warn("a resize replaces the guest, changes its addresses, and runs its user data again. " + fate)
 		if err := cmp.Or(err, p.requireReplace(), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
+		o.Warn("a resize replaces the guest, changes its addresses, and runs its user data again. " + fate)
 		if err := o.confirm(ctx, "This replaces the guest of %s.", p); err != nil {
 			return nil, err
 		}

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	utilrand "k8s.io/apimachinery/pkg/util/rand"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
@@ -260,6 +261,9 @@ func (r *Route) ValidLinks(now time.Time) []v1alpha1.RouteLink {
 func (r *Route) AddLink(name string, now time.Time, lifetime time.Duration) (link v1alpha1.RouteLink, url string, err error) {
 	link.Name, r.Links = cmp.Or(name, "link-"+utilrand.String(5)), r.ValidLinks(now)
 	switch {
+	case len(validation.IsDNS1123Label(link.Name)) > 0:
+		return link, "", fmt.Errorf("invalid link name %.100q: use at most 63 lower case letters, digits and '-', "+
+			"and start and end with a letter or a digit, as in alice-2", link.Name)
 	case slices.ContainsFunc(r.Links, func(l v1alpha1.RouteLink) bool { return l.Name == link.Name }):
 		return link, "", fmt.Errorf("%s already has a link %q: choose another --name, or revoke that link", r.Host, link.Name)
 	case len(r.Links) >= v1alpha1.MaxRouteLinks:

@@ -45,7 +45,7 @@ func (o *Options) action(g *guest, verb, value string) Action {
 		a.Label, a.Input, a.Confirm, a.Command = "Move", "New host (handle or DID)", name, o.command("move %s --to %s", g.Name, wordOr(value, "HOST"))
 		a.Warning = "This replaces the guest with a guest at another host. The contract declares no data, so the new guest has an empty disk."
 		if g.d.HasData(g.Contract) {
-			a.Warning = text("This replaces the guest with a guest at another host. Only " + strings.Join(g.d.Declared(g.Contract).Data.Paths, ", ") +
+			a.Warning = text("This replaces the guest with a guest at another host. Only the data in " + strings.Join(g.d.Declared(g.Contract).Data.Paths, ", ") +
 				" is moved, and the user data runs again.")
 		}
 	case "abort":

@@ -315,7 +315,7 @@ func (o *createOptions) printAccess(d *client.Deployment, args string) {
 		}
 	}
 	if c := d.Declared(o.contractName()); c != nil && c.Data != nil {
-		fmt.Fprintf(o.Out, "Only %s is backed up.\n", strings.Join(c.Data.Paths, ", "))
+		fmt.Fprintf(o.Out, "Only the data in %s is backed up.\n", strings.Join(c.Data.Paths, ", "))
 		if len(o.checks) == 0 {
 			fmt.Fprintln(o.hints(), "Add a check (--check, or spec.checks), so that a move keeps the old guest until the service works in the new one.")
 		}

@@ -63,6 +63,8 @@ func testLastingGuest(t *testing.T, p plugin) {
 	watch := p.background(t, "list", "dev", "-w")
 	watch.shows(t, `^NAME +STATE +HOST +SIZE +ADDRESS +PRICE +TIME LEFT\ndev +Running +bidder.test +memory=1Gi +127.0.0.1:\d+ +free +<none>\n`)
 
+	require.Regexp(t, "^error: .* does not have replace: OnChange", p.do(t.Context(), "resize", "dev", "--memory=2Gi").err)
+
 	args := []string{"a b", "", "it's", `"$HOME"`, "two\nlines", "-n", "--", "*", `\`}
 	require.Equal(t, "["+strings.Join(args, "][")+"]", p.run(t, append([]string{"exec", "dev", "--", "printf", "[%s]"}, args...)...))
 	require.Contains(t, p.run(t, "exec", "-itt", "dev", "--", "tty"), "/dev/pts/")

@@ -212,7 +212,7 @@ func testBackups(t *testing.T, p plugin) {
 func testMove(t *testing.T, p plugin) {
 	g := p.dataGuest(t, "moving")
 	require.Contains(t, p.run(t, "move", g.name, "--to", p.PDS.DID), "moved (no change)")
-	require.Contains(t, p.typing(t, "\n", "move", g.name, "--to", otherBidder).err, "Only /srv is moved")
+	require.Contains(t, p.typing(t, "\n", "move", g.name, "--to", otherBidder).err, "Only the data in /srv is moved")
 	for _, mode := range []string{"--dry-run", "--dry-run=server"} {
 		require.Contains(t, p.run(t, "move", g.name, "--to", otherBidder, mode, "-o", "yaml"), "- "+otherBidder)
 	}

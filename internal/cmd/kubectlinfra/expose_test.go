@@ -151,7 +151,8 @@ func testShare(t *testing.T, p plugin) {
 	require.Regexp(t, "^alice\nbob\n:", p.run(t, "__complete", "share", host, "--revoke", ""))
 	require.Contains(t, p.run(t, "__complete", "share", ""), host)
 	for command, want := range map[string]string{
-		host + " --name bob": "already has a link", host + " --revoke carol": `no link "carol"`, host + " --revoke=": `no link ""`, "--for 1h": "specify the host",
+		host + " --name Alice": `invalid link name "Alice": use at most 63 lower case`,
+		host + " --name bob":   "already has a link", host + " --revoke carol": `no link "carol"`, host + " --revoke=": `no link ""`, "--for 1h": "specify the host",
 		host + " --for=-1h": "negative", host + " --revoke bob --for 1h": "revoke", "absent.example": "no route has the host",
 		"wiki": "such as wiki.example",
 	} {

@@ -83,6 +83,12 @@ func TestRun(t *testing.T) {
 		require.Empty(t, errOut.String())
 		released(t)
 	})
+	t.Run("create names a missing Secret", func(t *testing.T) {
+		r := p.do(t.Context(), "create", "web", "--secret", "absent")
+		require.Equal(t, 1, r.code)
+		require.Regexp(t, "error: contract guest gets its guest as soon as its Secret can be read: .*absent", r.err)
+		p.run(t, "delete", "web")
+	})
 	t.Run("explains failures", func(t *testing.T) {
 		for want, args := range map[string][]string{
 			`it has no image "windows"`:     {"--image=windows"},
