@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
 // commandTimeout stops a command that hangs.
