@@ -12,7 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
@@ -142,4 +144,10 @@ func TestListAndLoginUseTheCacheDuringAPDSOutage(t *testing.T) {
 		assert.Regexp(t, want, r.out, command)
 		assert.Regexp(t, "Warning: using the API server's cache.*PDS unavailable", r.err, command)
 	}
+}
+
+func TestWideListKeepsTheEndOfALongMessage(t *testing.T) {
+	p := &guestPrinter{listOptions: &listOptions{Streams: Streams{Clock: clock.RealClock{}}, output: "wide"}}
+	message := strings.Repeat("booting; ", 100) + "Kernel panic"
+	require.Contains(t, p.cells(&client.GuestSummary{Message: message}), message)
 }
