@@ -11,8 +11,8 @@ import (
 //
 // Each kept disk has a [KeptDisk] entry, which is stored separately from the ledgers. At any time,
 // even after a crash, the disk belongs either to that entry or to exactly one deployment. When
-// space is low, a Keeper may delete kept disks early. It starts with the tenant that has the most
-// kept bytes, and deletes that tenant's oldest disk.
+// space is low, a Keeper may delete kept disks early. It starts with the tenant that uses the most
+// space, and deletes that tenant's oldest disk. See [NextToEvictByUsage].
 type Keeper interface {
 	// Keep ends a deployment as Delete does, but keeps the guest's disk. The disk expires at the
 	// given time or at the ledger's KeptUntil, whichever is later. The guest is stopped, and its

@@ -128,9 +128,16 @@ func (l *Ledger) Inherit(disk *KeptDisk, d *Deployment) error {
 // NextToEvict returns the index of the disk to delete when space is short, or -1 if there are no
 // disks. It finds the tenant with the most kept bytes, and selects that tenant's oldest disk. An
 // account counts as a separate tenant in each workspace.
-func NextToEvict(disks []KeptDisk) int {
+func NextToEvict(disks []KeptDisk) int { return NextToEvictByUsage(disks, nil) }
+
+// NextToEvictByUsage is like [NextToEvict], but also counts the bytes that each deployment uses. A
+// tenant whose guests fill the storage therefore loses its own kept disks first.
+func NextToEvictByUsage(disks []KeptDisk, inUse map[Ref]int64) int {
 	type tenant struct{ workspace, account string }
 	bytes := map[tenant]int64{}
+	for r, used := range inUse {
+		bytes[tenant{r.Workspace, r.Tenant}] += used
+	}
 	for i := range disks {
 		bytes[tenant{disks[i].Workspace, disks[i].Tenant}] += max(disks[i].Bytes, 1) // The size may be unknown.
 	}

@@ -150,10 +150,11 @@ func chooseVictims(limits []claimLimit, claim *corev1.PersistentVolumeClaim, exi
 		}
 		return false
 	}
+	inUse := bytesInUse(append(slices.Clone(existing), *claim))
 	var victims []provider.KeptDisk
 	for slices.ContainsFunc(excess, func(e int64) bool { return e > 0 }) {
 		kept = slices.DeleteFunc(kept, func(d provider.KeptDisk) bool { return !helps(byKey[keptKey(d.Workspace, d.ID)]) })
-		next := provider.NextToEvict(kept)
+		next := provider.NextToEvictByUsage(kept, inUse)
 		if next < 0 {
 			return nil, false
 		}
@@ -164,4 +165,15 @@ func chooseVictims(limits []claimLimit, claim *corev1.PersistentVolumeClaim, exi
 		kept = slices.Delete(kept, next, next+1)
 	}
 	return victims, len(limits) > 0
+}
+
+// bytesInUse returns the storage that the claims of each deployment request, without kept disks.
+func bytesInUse(all []corev1.PersistentVolumeClaim) map[provider.Ref]int64 {
+	inUse := map[provider.Ref]int64{}
+	for i := range all {
+		if r := refOf(&all[i]); r != nil && all[i].Labels[labelKept] == "" {
+			inUse[*r] += claimLimit{bytes: true}.usage(&all[i])
+		}
+	}
+	return inUse
 }

@@ -19,20 +19,23 @@ func TestEvictionForAQuota(t *testing.T) {
 	const fastStorage = "fast" + classInfix + "requests.storage"
 	for name, c := range map[string]struct {
 		limit, hard, refusal string
+		tenant               string // of the new claim
 		want                 []string
 		fits                 bool
 	}{
-		"one disk is enough":                {limit: "requests.storage", hard: "49", want: []string{"old"}, fits: true},
-		"two disks are required":            {limit: "requests.storage", hard: "35", want: []string{"old", "other"}, fits: true},
-		"only the status of the quota lags": {limit: "requests.storage", hard: "55", fits: true},
-		"no eviction is enough":             {limit: "requests.storage", hard: "19"},
-		"the number of claims":              {limit: "count/persistentvolumeclaims", hard: "4", want: []string{"old"}, fits: true},
-		"a limit that is not about storage": {limit: "secrets", hard: "1"},
-		"the default class":                 {limit: fastStorage, hard: "25", refusal: "requested: " + fastStorage + "=10", want: []string{"new"}, fits: true},
-		"a limit for another storage class": {limit: fastStorage, hard: "25", refusal: "requested: not" + fastStorage + "=10"},
+		"one disk is enough":                 {limit: "requests.storage", hard: "49", want: []string{"old"}, fits: true},
+		"the new disk counts for its tenant": {limit: "requests.storage", hard: "49", tenant: "b", want: []string{"other"}, fits: true},
+		"two disks are required":             {limit: "requests.storage", hard: "35", want: []string{"old", "other"}, fits: true},
+		"only the status of the quota lags":  {limit: "requests.storage", hard: "55", fits: true},
+		"no eviction is enough":              {limit: "requests.storage", hard: "19"},
+		"the number of claims":               {limit: "count/persistentvolumeclaims", hard: "4", want: []string{"old"}, fits: true},
+		"a limit that is not about storage":  {limit: "secrets", hard: "1"},
+		"the default class":                  {limit: fastStorage, hard: "25", refusal: "requested: " + fastStorage + "=10", want: []string{"new"}, fits: true},
+		"a limit for another storage class":  {limit: fastStorage, hard: "25", refusal: "requested: not" + fastStorage + "=10"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			deleted, wanted := claim("fast", 100), claim("", 10)
+			wanted.Annotations = map[string]string{annotationRef: `{"tenant":"` + c.tenant + `"}`}
 			deleted.DeletionTimestamp = &metav1.Time{}
 			existing := []corev1.PersistentVolumeClaim{claim("fast", 10), deleted}
 			var kept []provider.KeptDisk

@@ -117,3 +117,18 @@ func TestEarlierReleasesCannotReadTheLedgerOfAnUndeletedGuest(t *testing.T) {
 	require.NoError(t, p.Delete(t.Context(), successor.Ref, 1))
 	require.NoError(t, readAsBefore("heir"))
 }
+
+func TestTheTenantThatFillsTheVolumeLosesItsKeptDisksFirst(t *testing.T) {
+	w := newWorld(t)
+	p := w.provider(stopping)
+	defer w.close(p)
+	other := named("other")
+	other.Tenant = "did:web:b.example.com"
+	w.keep(p, other, 2<<20)
+	w.keep(p, named("own"), 0)
+	require.NoError(t, apply(t, p, deployment(), 1))
+	require.NoError(t, os.WriteFile(filepath.Join(w.dir, "deployments/default/web/guests/web-main-0/data"), make([]byte, 4<<20), 0o600))
+	_, err := p.evict(t.Context(), 1)
+	require.NoError(t, err)
+	require.Equal(t, []string{"other"}, w.files("kept/default"))
+}

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -75,11 +76,12 @@ func (p *Provider) evict(ctx context.Context, bytes int64) (bool, error) {
 	if err != nil || len(disks) == 0 {
 		return false, err
 	}
+	inUse := p.bytesInUse(ctx)
 	for bytes > 0 && len(disks) > 0 {
 		if ctx.Err() != nil { // The sizes may be incomplete.
 			return false, context.Cause(ctx)
 		}
-		i := provider.NextToEvict(disks)
+		i := provider.NextToEvictByUsage(disks, inUse)
 		disk := &disks[i]
 		removed, err := p.removeKept(ctx, p.keptPath(disk.Workspace, disk.ID), &disk.Ref)
 		if removed {
@@ -92,6 +94,20 @@ func (p *Provider) evict(ctx context.Context, bytes int64) (bool, error) {
 		disks = slices.Delete(disks, i, i+1)
 	}
 	return true, nil
+}
+
+// bytesInUse measures the guests of each deployment. It skips what it cannot read, because an error
+// must not prevent an eviction.
+func (p *Provider) bytesInUse(ctx context.Context) map[provider.Ref]int64 {
+	inUse := map[provider.Ref]int64{}
+	dirs, _ := dirsBelow(filepath.Join(p.config.Dir, "deployments"), "", "")
+	for _, dir := range dirs {
+		at := deploymentDir{dir: dir}
+		if l, _ := at.ledger(); l != nil && !l.Deleted {
+			inUse[l.Ref], _ = diskUsage(ctx, at.guests(), maxMeasuredFiles)
+		}
+	}
+	return inUse
 }
 
 func logEviction(ctx context.Context, disk *provider.KeptDisk) {
