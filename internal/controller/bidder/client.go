@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
@@ -121,7 +122,9 @@ func (c *apiClient) Delete(ctx context.Context, workspace string, d *v1alpha1.Ma
 	if err != nil {
 		return err
 	}
-	return client.ManagedDeployments().Delete(ctx, d.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &d.UID}})
+	// The server's warning is meant for a person who deletes a rented guest.
+	return client.RESTClient().Delete().Resource("manageddeployments").Name(d.Name).WarningHandler(rest.NoWarnings{}).
+		Body(metav1.NewPreconditionDeleteOptions(string(d.UID))).Do(ctx).Error()
 }
 
 // Account implements API.

@@ -1,9 +1,11 @@
 package hosting_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -67,4 +69,19 @@ func (w world) annotate(name, generation string) {
 	if _, err := w.api.Patch(w.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}); err != nil {
 		w.Fatal(err)
 	}
+}
+
+func TestDeletingARentedGuestWarns(t *testing.T) {
+	w := newWorld(t)
+	warningsOf := func(name, offer string, keepSeconds int32) string {
+		d := newDeployment(name)
+		d.Labels, d.Spec.KeepSeconds = map[string]string{v1alpha1.LabelOffer: offer}, &keepSeconds
+		w.create(d)
+		result := w.dev.Hosting.RESTClient().Delete().Resource("manageddeployments").Name(name).Do(t.Context())
+		require.NoError(t, result.Error())
+		return fmt.Sprint(result.Warnings())
+	}
+	require.Regexp(t, "ends a guest of "+tenant+".*has 1h to bring the guest back with: kubectl infra undelete", warningsOf("kept", "offer", 3600))
+	require.Contains(t, warningsOf("declined", "offer", 0), "lost permanently")
+	require.Equal(t, "[]", warningsOf("own", "", 0))
 }

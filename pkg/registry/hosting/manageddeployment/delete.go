@@ -4,14 +4,19 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metainternalversion "k8s.io/apimachinery/pkg/apis/meta/internalversion"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apiserver/pkg/registry/rest"
+	"k8s.io/apiserver/pkg/warning"
+	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
@@ -31,10 +36,16 @@ func (r REST) DeleteCollection(ctx context.Context, validate rest.ValidateObject
 
 func unprotected(next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
 	return func(ctx context.Context, o runtime.Object) error {
-		if err := admitDelete(deployment(o)); err != nil || next == nil {
+		if err := admitDelete(deployment(o)); err != nil {
 			return err
 		}
-		return next(ctx, o)
+		if next != nil {
+			if err := next(ctx, o); err != nil {
+				return err
+			}
+		}
+		warnIfRented(ctx, deployment(o))
+		return nil
 	}
 }
 
@@ -54,4 +65,22 @@ func admitDelete(d *hosting.ManagedDeployment) error {
 		return apierrors.NewConflict(resource, d.Name, fmt.Errorf("annotation %s is %q, but metadata.generation is %d: review the changes and update the annotation", annotation, named, d.Generation))
 	}
 	return nil
+}
+
+// warnIfRented tells a host what the deletion of a rented guest means for its tenant.
+func warnIfRented(ctx context.Context, d *hosting.ManagedDeployment) {
+	if d.Labels[v1alpha1.LabelOffer] == "" || d.DeletionTimestamp != nil {
+		return
+	}
+	seconds := int64(ptr.Deref(d.Spec.KeepSeconds, 0))
+	if n, err := strconv.ParseInt(d.Annotations[v1alpha1.AnnotationKeepSeconds], 10, 32); err == nil {
+		seconds = n
+	}
+	disk := "the guest has no period for keeping its disk, so its data can be lost permanently"
+	if seconds > 0 {
+		disk = fmt.Sprintf("if `kubectl infra kept-disks` then lists the disk, the tenant has %s to bring the guest back with: kubectl infra undelete",
+			units.FormatDuration(time.Duration(seconds)*time.Second))
+	}
+	warning.AddWarning(ctx, "", fmt.Sprintf("deleting %s ends a guest of %s at once, whereas `kubectl infra evict` gives notice", d.Name, d.Spec.Tenant))
+	warning.AddWarning(ctx, "", d.Name+": "+disk)
 }
