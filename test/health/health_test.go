@@ -272,7 +272,7 @@ func managedStates() []state {
 		// lower than metadata.generation, so kstatus reports InProgress without reading the
 		// conditions.
 		{name: "edit refused", history: then(running, edit, hosted(unknownImage, guest(hosting.GuestRunning))), want: inProgress, argo: "Degraded", cause: "no such image"},
-		{name: "image downloading", history: then(fresh, hosted(provider.Refuse(provider.CodeImageDownloading, nil))), want: inProgress, cause: "downloading"},
+		{name: "image downloading", history: then(fresh, hosted(provider.Refuse(provider.CodeImageDownloading, nil))), want: inProgress, cause: "preparing"},
 		{name: "paused before it ran", history: then(fresh, edited(func(d *hosting.ManagedDeployment) { d.Spec.Paused = true }), hosted(nil)), want: failed, cause: "spec.paused"},
 		{name: "stopping", history: then(running, stop, hosted(nil, guest(hosting.GuestRunning))), want: inProgress},
 		{name: "stopped on request", history: then(running, stop, hosted(nil, guest(hosting.GuestStopped))), want: current},

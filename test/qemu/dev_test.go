@@ -89,7 +89,7 @@ func TestDevRunsMachines(t *testing.T) {
 		t.Errorf("no warning about emulation: %s", d.Out)
 	}
 	request(t, d, "broken", func(s *v1alpha1.ComputeContractStatus) bool {
-		return strings.Contains(s.Message, "has not booted, and its console ends with") && strings.Contains(s.Message, "Kernel panic")
+		return strings.Contains(s.Message, "is still starting, and its console ends with") && strings.Contains(s.Message, "Kernel panic")
 	}, v1alpha1.Contract{Name: "front"})
 	if err := d.Client.SocialwebV1alpha1().Infras().Delete(t.Context(), "broken", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)

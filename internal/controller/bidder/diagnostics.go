@@ -23,7 +23,7 @@ const (
 // causes maps each diagnostic code to an explanation for requesters. The explanations are public,
 // so they are fixed texts. They never include the message of a provider or of a condition.
 var causes = map[string]string{
-	codeImageDownloading:    "the host is downloading the image",
+	codeImageDownloading:    "the host is preparing the image",
 	codeHostDiskFull:        "the host's disk is full",
 	codeStopsAtOnce:         "the guest stops as soon as it starts: choose another image or size, or ask the host to check the guest's log",
 	codeProviderFailed:      "the host cannot start the guest: ask the host to check its log",

@@ -20,7 +20,7 @@ func TestOnlyAClaimExplainsWhyItsGuestIsLate(t *testing.T) {
 		change func()
 		want   string
 	}{
-		{func() { status.DiagnosticCode = codeImageDownloading }, "claimed: the host is downloading the image"},
+		{func() { status.DiagnosticCode = codeImageDownloading }, "claimed: the host is preparing the image"},
 		{func() { status.DiagnosticCode, status.Conditions = "", stuck }, "claimed: console"},
 		{func() { status.Guests = runningGuest(t).Deployment.Status.Guests }, "held"},
 	} {

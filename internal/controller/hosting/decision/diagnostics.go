@@ -33,7 +33,7 @@ func (out *Decision) diagnose(o *Observed) {
 	var boot *provider.Warning
 	for i := range o.Seen.Guests {
 		if g := &o.Seen.Guests[i]; g.BootProblem != "" && boot == nil {
-			boot = &provider.Warning{Reason: "NotResponding", Message: "guest " + g.Name + " has not booted, and " + g.BootProblem}
+			boot = &provider.Warning{Reason: "NotResponding", Message: "guest " + g.Name + " is still starting, and " + g.BootProblem}
 		}
 	}
 	set(v1alpha1.ConditionBooted, boot)

@@ -35,7 +35,7 @@ func TestDiagnosticConditionsLastAsLongAsTheirCause(t *testing.T) {
 	o.Seen.Warning = &provider.Warning{Reason: "KVMUnavailable", Message: "no KVM"}
 	o.Deployment.Status = Decide(o).Status
 	for kind, want := range map[string]string{
-		v1alpha1.ConditionBooted: "guest web-main-0 has not booted, and its console is empty", v1alpha1.ConditionIsolated: "no KVM",
+		v1alpha1.ConditionBooted: "guest web-main-0 is still starting, and its console is empty", v1alpha1.ConditionIsolated: "no KVM",
 	} {
 		if c := meta.FindStatusCondition(o.Deployment.Status.Conditions, kind); c == nil || c.Status != "False" || c.Message != want {
 			t.Errorf("%s = %+v, want False with message %q", kind, c, want)

@@ -167,7 +167,7 @@ var remedies = map[string]string{
 	provider.CodeProviderUnknown:       "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
 	provider.CodeHostLost:              "the host of the guests has not applied the latest change: check that its hosting controller is running",
 	provider.CodeImageUnknown:          "the provider has no such image: choose an available image, or run the hosting controller with -v=2 to log the failed lookup",
-	provider.CodeImageDownloading:      "the provider is downloading the image: wait for the download to finish",
+	provider.CodeImageDownloading:      "the provider is preparing the image: wait until it has been copied to the cache",
 	provider.CodeHostDiskFull:          "the host's disk is full, so guests are paused or cannot start: free some space, and they continue automatically",
 	provider.CodeHostDiskReadOnly:      "the guests' volume on the host is read-only: check the kernel's log for disk errors, and mount the volume read-write",
 	provider.CodeImageUnavailable:      "the host cannot download the image, and keeps trying: check the host's network and the image's URL",

@@ -33,6 +33,9 @@ const (
 	// content, so each update costs a write to the host's PDS. The delay therefore doubles after
 	// each update.
 	firstReport = 30 * time.Second
+	// firstSilence is how long the console must be silent before its last lines are reported ahead
+	// of that schedule. It also doubles after each use.
+	firstSilence = 2 * time.Second
 )
 
 // console keeps the tail of a machine's serial console in a directory.
@@ -42,6 +45,8 @@ type console struct {
 	mu      sync.Mutex
 	tail    []byte
 	unsaved bool
+	// writtenAt is the time of the latest output.
+	writtenAt time.Time
 }
 
 func newConsole(dir string) *console {
@@ -52,7 +57,7 @@ func newConsole(dir string) *console {
 func (c *console) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.tail, c.unsaved = append(c.tail, p...), true
+	c.tail, c.unsaved, c.writtenAt = append(c.tail, p...), true, time.Now()
 	if len(c.tail) > 2*consoleSize {
 		c.tail = slices.Clone(last(c.tail, consoleSize))
 	}
@@ -68,18 +73,33 @@ func (c *console) record(output io.Reader) {
 	}()
 	ticker := time.NewTicker(saveInterval)
 	defer ticker.Stop()
-	for started, reportAfter := time.Now(), firstReport; ; {
+	var reportedAt time.Time
+	for started, reportAfter, silence := time.Now(), firstReport, firstSilence; ; {
 		select {
 		case <-ctx.Done():
 			c.save(true)
 			return
 		case <-ticker.C:
-			report := time.Since(started) >= reportAfter
-			if c.save(report); report {
+			switch {
+			case time.Since(started) >= reportAfter:
 				reportAfter *= 2
+			case !reportedAt.IsZero() && c.fellSilent(reportedAt, silence):
+				silence *= 2
+			default:
+				c.save(false)
+				continue
 			}
+			reportedAt = time.Now()
+			c.save(true)
 		}
 	}
+}
+
+// fellSilent reports whether there was output after the given time, followed by the given silence.
+func (c *console) fellSilent(after time.Time, silence time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.writtenAt.After(after) && time.Since(c.writtenAt) >= silence
 }
 
 // save writes the console files. If that fails, for example on a full disk, the machine keeps

@@ -1,10 +1,14 @@
 package vm
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
@@ -46,4 +50,20 @@ func TestReadTailFollowsNoLink(t *testing.T) {
 	if direct, linked := readTail(file, 2), readTail(file+".link", 2); string(direct) != "xt" || linked != nil {
 		t.Errorf("read %q from the file and %q from the link, want xt and nothing", direct, linked)
 	}
+}
+
+func TestLastLinesAreReportedWhenTheConsoleFallsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := t.TempDir()
+		output, machine := io.Pipe()
+		go newConsole(state).record(output)
+		defer synctest.Wait()
+		defer machine.Close() //nolint:errcheck // it cannot fail
+		time.Sleep(4*firstReport + time.Second)
+		fmt.Fprint(machine, "no root device")
+		time.Sleep(firstSilence + saveInterval)
+		if got := string(readTail(filepath.Join(state, bootFile), bootSize)); got != "no root device" {
+			t.Errorf("the report is %q, want the last line", got)
+		}
+	})
 }
