@@ -43,10 +43,7 @@ func (s *Observed) decide() Decision {
 	case r != nil && r.Value.Claimant != claimant(s.Offer):
 		return s.decideForeignClaim()
 	case r != nil && market.IsFinal(r.Value.State):
-		if d == nil || d.DeletionTimestamp != nil {
-			return Decision{}
-		}
-		return s.endFinished()
+		return s.decideFinal()
 	case d != nil && d.DeletionTimestamp != nil:
 		return Decision{} // the receipt is updated after the deletion completes
 	case r == nil && d != nil:
@@ -61,6 +58,17 @@ func (s *Observed) decide() Decision {
 		}
 	}
 	return s.decideByAward()
+}
+
+// decideFinal handles a request whose receipt is final.
+func (s *Observed) decideFinal() Decision {
+	switch {
+	case s.Deployment == nil:
+		return correctKeptUntil(s.Offer, s.Guests, *s.Receipt.Value, s.Now)
+	case s.Deployment.DeletionTimestamp != nil:
+		return Decision{}
+	}
+	return s.endFinished()
 }
 
 // decideByAward handles the cases that depend on the requester's records.

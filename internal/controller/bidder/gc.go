@@ -21,8 +21,10 @@ const recordRetention = 30 * 24 * time.Hour
 // gcSchedule stores the time of each offer's next garbage collection, and the offer's generation
 // for which that time was set.
 type gcSchedule struct {
-	mu sync.Mutex // guards of
+	mu sync.Mutex // guards the fields below
 	of map[Key]gcEntry
+	// disks contains the expiry of each kept disk that an offer last listed, by ID.
+	disks map[Key]map[string]time.Time
 }
 
 type gcEntry struct {
@@ -59,11 +61,12 @@ func (u *gcSchedule) forget(k Key) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.of, k)
+	delete(u.disks, k)
 }
 
 // collectGarbage deletes an offer's expired records, and enqueues every open bid and every receipt that is not
-// final. It returns the number of enqueued requests.
-func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, own market.Own) (open int, err error) {
+// final. It returns the number of these requests. It also enqueues receipts with a wrong keptUntil.
+func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own) (open int, err error) {
 	receipts, err := own.List(ctx, lexicons.MarketReceipt)
 	if err != nil {
 		return 0, err
@@ -74,7 +77,8 @@ func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, own market.
 	}
 	// Also enqueue each guest's request, because a restore from a backup may have lost the guest's
 	// receipt. Such a guest causes no event, and the loops below would miss it.
-	for _, d := range r.API.Guests(k) {
+	guests := r.API.Guests(k)
+	for _, d := range guests {
 		if did, key := market.SplitURI(d.Annotations[market.AnnotationRFP]); did != "" && receipts[d.Name] == nil {
 			r.Enqueue(Key{k.Workspace, k.Offer, did, key.RKey})
 		}
@@ -95,6 +99,12 @@ func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, own market.
 		}
 		if !market.IsFinal(v.State) {
 			look(v.Rfp)
+			continue
+		}
+		if correctKeptUntil(o, guests, *v, r.Clock.Now()) != (Decision{}) {
+			if did, key := market.SplitURI(v.Rfp.Uri); did != "" {
+				r.Enqueue(Key{k.Workspace, k.Offer, did, key.RKey})
+			}
 			continue
 		}
 		if !r.expired(v) {

@@ -41,7 +41,8 @@ func (r *requestReconciler) observe(ctx context.Context, k Key, o *v1alpha1.Comp
 			return nil, err
 		}
 	}
-	d := named(r.API.Guests(k), ours) // if the cache is stale, its update enqueues the request
+	s.Guests = r.API.Guests(k)
+	d := named(s.Guests, ours) // if the cache is stale, its update enqueues the request
 	switch {
 	case d != nil && d.Spec.Eviction == nil: // An eviction is read live, because it may just have been canceled.
 	case d == nil && s.Receipt == nil: // Create detects a deployment that is not cached yet
@@ -150,8 +151,7 @@ func (r *requestReconciler) remote(k Key) getter {
 	}
 }
 
-// checkCapacity caches the rfp, and sets h.Full if the offer has no capacity for the requested
-// guest.
+// checkCapacity caches the rfp, and sets h.Full if the offer cannot accept the requested guest.
 func (r *requestReconciler) checkCapacity(k Key, s *Observed, h *RequesterState) {
 	r.rfps.add(k, h.RFP)
 	guests := r.API.Guests(k)

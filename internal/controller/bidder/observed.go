@@ -20,6 +20,8 @@ type Observed struct {
 	Receipt *Record[socialweb.MarketReceipt]
 	// Deployment is the deployment for the award, or nil.
 	Deployment *v1alpha1.ManagedDeployment
+	// Guests contains all cached deployments of the offer.
+	Guests []*v1alpha1.ManagedDeployment
 	// Unlinked is set if a deployment is named after the request but belongs to no offer. This
 	// happens when an operator has recreated the deployment. In that case, the Deployment field is
 	// nil.
@@ -56,8 +58,8 @@ type RequesterState struct {
 	// Disk is the kept disk that the rfp asks to undelete. It is nil if this installation has no
 	// such disk for the requester.
 	Disk *socialweb.MarketReceipt_Disk
-	// Full is the reason why the offer has no capacity for the guest. It is empty if there is
-	// enough capacity.
+	// Full is the reason why the offer cannot accept the guest now: it lacks capacity, its provider
+	// is not working, or its guests are unreachable. It is empty if the offer can accept the guest.
 	Full string
 }
 

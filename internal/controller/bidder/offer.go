@@ -138,6 +138,7 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 // deployment's name.
 func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (requeueAt time.Time, err error) {
 	now, ref := r.Clock.Now(), o.Status.Offering
+	r.gc.observeDisks(k, o, now)
 	due, collected := r.gc.due(k, o), false
 	if awake.Reached(due, now) { // otherwise only the status needs an update
 		published, err := r.publish(ctx, k, o, did, own)
@@ -149,7 +150,7 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 		// enqueues requests, and those requests would be ignored. Setting status.did enqueues the
 		// offer again.
 		if due, collected = now.Add(gcInterval), o.Status.DID != ""; collected {
-			if _, err := r.collectGarbage(ctx, k, own); err != nil {
+			if _, err := r.collectGarbage(ctx, k, o, own); err != nil {
 				return time.Time{}, err
 			}
 		}
@@ -281,7 +282,7 @@ func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 // finalize deletes the offering record of a deleted offer, and removes the offer's finalizer. It
 // does so only when the offer has no guests, claims or open bids.
 func (r *offerReconciler) finalize(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own, guests int) error {
-	open, err := r.collectGarbage(ctx, k, own)
+	open, err := r.collectGarbage(ctx, k, o, own)
 	if err != nil {
 		return err
 	}
