@@ -32,6 +32,7 @@ func (c *Controller) changed(was, is any) {
 		}
 	}
 	if len(named) == 2 && named[0] == named[1] {
+		c.reconciler.interruptIfDeleted(named[0].Key)
 		c.runner.Queue.Add(named[0].Key)
 		return
 	}

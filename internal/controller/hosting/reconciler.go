@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -33,6 +34,7 @@ type Reconciler struct {
 	leases    *leaseManager
 	retries   *retryTracker
 	guestLog  guestLog
+	applying  sync.Map // from Key to applyCall
 }
 
 // NewReconciler returns the Reconciler of a host. The arguments "cached" and "keys" provide access
@@ -137,6 +139,9 @@ func (r *Reconciler) reconcileWithLease(ctx context.Context, k Key, p provider.P
 	}
 	defer term.release(ctx)
 	at, err := r.converge(held, k, p, term.token)
+	if errors.Is(err, errDeleted) {
+		return time.Time{}, nil // The deletion has enqueued the deployment.
+	}
 	if lost := context.Cause(held); err != nil && errors.Is(lost, errLeaseLost) {
 		return time.Time{}, lost
 	}
@@ -187,6 +192,11 @@ func (r *Reconciler) converge(ctx context.Context, k Key, p provider.Provider, t
 // apply calls the provider and records any failure for the status. It returns an error only if the
 // reconcile must stop.
 func (r *Reconciler) apply(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, p provider.Provider, next *decision.Decision, token int64) error {
+	if next.Do == decision.Apply {
+		var done func()
+		ctx, done = r.untilDeleted(ctx, k, d.UID)
+		defer done()
+	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

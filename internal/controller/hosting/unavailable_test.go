@@ -1,6 +1,7 @@
 package hosting_test
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -76,5 +77,19 @@ func TestUnknownProviderIsReportedAndDeletable(t *testing.T) {
 		fakeClock.Step(time.Second)
 		return d.Status.DiagnosticCode == provider.CodeProviderUnknown && d.Status.Phase == v1alpha1.DeploymentPending
 	})
+	w.delete("web")
+}
+
+func TestDeletionInterruptsAHungApply(t *testing.T) {
+	w, applying := newWorld(t), make(chan struct{}, 10)
+	w.startController("a", &fake.Provider{Before: func(ctx context.Context, c fake.Call) error {
+		if c.Do == fake.Apply {
+			applying <- struct{}{}
+			<-ctx.Done()
+		}
+		return ctx.Err()
+	}})
+	w.create(newDeployment("web"))
+	<-applying
 	w.delete("web")
 }

@@ -69,13 +69,13 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 		return err // A lost disk is not recreated.
 	}
 	if l.Plan.Power.Off() {
-		if err := g.powerOff(p.stopTimeout()); err != nil || l.KeptDisk == "" {
+		if err := g.powerOff(ctx, p.stopTimeout()); err != nil || l.KeptDisk == "" {
 			return err
 		}
 		return p.choosePortsOrEvict(ctx, g, planned) // An undeleted guest is handed over without being started.
 	}
 	if g.record.Boot != l.Boot {
-		if err := g.beginBoot(l.Boot, p.stopTimeout()); err != nil {
+		if err := g.beginBoot(ctx, l.Boot, p.stopTimeout()); err != nil {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 			return err
 		}
 	}
-	return p.run(at, g, desc)
+	return p.run(ctx, at, g, desc)
 }
 
 // describe returns the description of a guest for the Kind, without the fields that come from a ledger.
@@ -106,7 +106,7 @@ func (p *Provider) describe(g *guest, planned *provider.PlannedGuest) *Guest {
 
 // run writes a guest's seed files and starts the guest's process. It does nothing if the process is
 // already running with the same seed files.
-func (p *Provider) run(at deploymentDir, g *guest, desc *Guest) error {
+func (p *Provider) run(ctx context.Context, at deploymentDir, g *guest, desc *Guest) error {
 	files, err := g.changedSeed(p.kind, desc)
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (p *Provider) run(at deploymentDir, g *guest, desc *Guest) error {
 	// the opposite order, a crash of the controller could leave the guest running with the old
 	// seed.
 	if running != nil && len(files) > 0 {
-		if err := running.end(p.stopTimeout()); err != nil {
+		if err := running.shutDown(ctx, p.stopTimeout()); err != nil {
 			return err
 		}
 		g.record.StartedAt, running = g.record.StartedAt.Add(-provider.Steady), nil

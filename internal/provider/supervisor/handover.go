@@ -119,7 +119,10 @@ func (p *Provider) completeHandOver(ctx context.Context, g *guest, desc *Guest) 
 	}
 	if err != nil {
 		klog.FromContext(ctx).Error(err, "Failed to hand over a running guest from the warm pool, restarting it", "guest", desc.Name)
-		if err := g.stop(p.stopTimeout()); err != nil {
+		if err := g.running().shutDown(ctx, p.stopTimeout()); err != nil {
+			return err
+		}
+		if err := g.kill(); err != nil {
 			return err
 		}
 	}

@@ -114,7 +114,7 @@ func (p *Provider) halt(g *guest) error {
 			return err
 		}
 	}
-	return g.stop(0)
+	return g.kill()
 }
 
 // moveDisk renames a guest's directory durably. The caller must hold the lock of the kept disks.

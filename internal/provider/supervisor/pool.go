@@ -205,12 +205,12 @@ func (p *Provider) startPooled(ctx context.Context, at deploymentDir, wanted pro
 	if err := p.choosePorts(ctx, g, &provider.PlannedGuest{}); err != nil {
 		return err
 	}
-	return p.run(at, g, p.describePooled(g))
+	return p.run(ctx, at, g, p.describePooled(g))
 }
 
 // deletePooled deletes a guest that is in a pool. The caller must hold the pools' lock.
 func (p *Provider) deletePooled(g *guest) error {
-	if err := g.stop(0); err != nil {
+	if err := g.kill(); err != nil {
 		return err
 	}
 	if err := p.freePortsOf(g.dir); err != nil {

@@ -12,20 +12,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// stop shuts the guest down, and kills the guest if it is still running after the grace period. The
-// disk is not deleted.
-func (g *guest) stop(grace time.Duration) error {
+// kill ends the guest if it is still running, and waits until nothing can write to its disk.
+func (g *guest) kill() error {
 	defer g.step("process")
-	if err := g.running().end(grace); err != nil {
+	if err := g.running().end(0); err != nil {
 		return err
 	}
 	return g.awaitUnlocked()
 }
 
-// powerOff is like stop, and records whether the guest had to be killed.
-func (g *guest) powerOff(grace time.Duration) error {
+// powerOff shuts the guest down, and records whether it had to be killed after the grace period.
+func (g *guest) powerOff(ctx context.Context, grace time.Duration) error {
 	began := time.Now()
-	if err := g.running().end(grace); err != nil {
+	if err := g.running().shutDown(ctx, grace); err != nil {
 		return err
 	}
 	if time.Since(began) >= grace {
@@ -34,15 +33,18 @@ func (g *guest) powerOff(grace time.Duration) error {
 			return err
 		}
 	}
-	return g.stop(grace)
+	return g.kill()
 }
 
 // beginBoot stops the process of the previous boot, and discards that boot's power-off report. As
 // its last step, it writes the new boot counter to the guest's record. If the controller crashes
 // earlier, the record still shows the previous boot. The old report therefore cannot be mistaken
 // for a report of the new boot.
-func (g *guest) beginBoot(boot int64, grace time.Duration) error {
-	if err := g.stop(grace); err != nil {
+func (g *guest) beginBoot(ctx context.Context, boot int64, grace time.Duration) error {
+	if err := g.running().shutDown(ctx, grace); err != nil {
+		return err
+	}
+	if err := g.kill(); err != nil {
 		return err
 	}
 	if err := g.removeReportedEnd(); err != nil {

@@ -1,15 +1,21 @@
 package supervisor
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/textlogger"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -97,4 +103,40 @@ func TestAStoppedGuestLeavesNoReportThatEndsItAfterADowngrade(t *testing.T) {
 	require.NoError(t, apply(t, p, d, 2))
 	require.Equal(t, before, w.observe(p).Guests[0])
 	require.Empty(t, w.processes())
+}
+
+// patientKind gives its guests more time to shut down than any test takes.
+type patientKind struct{ Kind }
+
+func (patientKind) StopTimeout() time.Duration { return time.Hour }
+
+func TestAHungGuestBlocksNoCanceledCallAndCloseNamesIt(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	p := w.provider(stopping)
+	var log testbinary.Buffer
+	p.kind, p.ctx = patientKind{p.kind}, klog.NewContext(p.ctx, textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&log))))
+	require.NoError(t, apply(t, p, deployment(), 1))
+	w.await(p, v1alpha1.GuestRunning)
+	require.NoError(t, syscall.Kill(-w.processes()[0].PID, syscall.SIGSTOP))
+	for _, d := range []*provider.Deployment{
+		deployment(func(s *v1alpha1.ManagedDeploymentSpec) { s.RestartToken = "1" }),
+		deployment(func(s *v1alpha1.ManagedDeploymentSpec) { s.PowerState = v1alpha1.PowerStopped }),
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+		require.ErrorIs(t, p.Apply(ctx, d, provider.NewPlan(d), 2), context.DeadlineExceeded)
+		cancel()
+	}
+	require.Len(t, w.processes(), 1, "a canceled call must not cut the power")
+
+	closed := make(chan error, 1)
+	go func() { closed <- p.Close() }()
+	testwait.Until(t, "the notice", func() error {
+		if !strings.Contains(log.String(), `without waiting" guest="web-main-0"`) {
+			return errors.New(log.String())
+		}
+		return nil
+	})
+	require.NoError(t, p.Delete(t.Context(), ref, 3))
+	require.NoError(t, <-closed)
 }

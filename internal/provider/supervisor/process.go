@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -107,6 +108,19 @@ func await(handle *os.File) bool {
 		return ended
 	})
 	return err == nil && ended
+}
+
+// shutDown is like end, but stops waiting when ctx is canceled. The process then continues to shut
+// down, as it does if the controller crashes.
+func (p *process) shutDown(ctx context.Context, grace time.Duration) error {
+	ended := make(chan error, 1)
+	go func() { ended <- p.end(grace) }() // It returns when the process exits or has been killed.
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // end stops the process and waits until it has exited. It sends SIGKILL after the grace period, or

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
@@ -151,6 +153,9 @@ func (p *Provider) Close() error {
 	return err
 }
 
+// slowShutdown is how long stopAll waits for a guest before it explains the delay.
+const slowShutdown = 5 * time.Second
+
 // stopAll shuts down all guests gracefully and in parallel, including guests that have not been observed yet.
 func (p *Provider) stopAll() error {
 	records, err := filepath.Glob(filepath.Join(p.config.Dir, "deployments", "*", "*", "guests", "*.json"))
@@ -172,6 +177,12 @@ func (p *Provider) stopAll() error {
 		go func() {
 			g := &guest{dir: dir}
 			err := g.read()
+			notice := time.AfterFunc(slowShutdown, func() {
+				// The dev server shows only errors on its terminal.
+				klog.FromContext(p.ctx).Error(nil, "Waiting for a guest that is slow to shut down. Press Ctrl-C again to exit without waiting",
+					"guest", filepath.Base(dir), "timeout", p.stopTimeout())
+			})
+			defer notice.Stop()
 			ended <- errors.Join(err, g.running().end(p.stopTimeout()))
 		}()
 	}
