@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/market"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 )
 
@@ -72,11 +73,8 @@ type Market struct {
 	MachinesDir string
 	// MachinesAddress is the address at which the qemu provider's guests are reachable.
 	MachinesAddress string
-	// MachinesReach lists the networks (CIDR) that the qemu provider's guests may connect to in
-	// addition to the internet.
-	MachinesReach []string
 	// MachineLimits confines each guest of the qemu provider.
-	MachineLimits MachineLimits
+	MachineLimits qemu.Options
 	// GuestAgent is the path of infra-guest.
 	GuestAgent string
 	// Host is the name that marks this host as the owner of the guests on its disk. It defaults to
@@ -121,10 +119,10 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 			"provider is disabled.")
 	fs.StringVar(&m.MachinesAddress, "qemu-guests-address", m.MachinesAddress,
 		"hosting: IP address of this host at which the qemu provider's guests are reachable.")
-	fs.StringSliceVar(&m.MachinesReach, "qemu-guests-reach", m.MachinesReach,
+	fs.StringSliceVar(&m.MachineLimits.Reach, "qemu-guests-reach", m.MachineLimits.Reach,
 		"hosting: networks (CIDR) that the qemu provider's guests may connect to in addition to the internet. All other "+
 			"private addresses are blocked, and so is this host except for the guests' ports.")
-	m.MachineLimits.addFlags(fs)
+	addMachineFlags(fs, &m.MachineLimits)
 	fs.StringVar(&m.GuestAgent, "guest-agent", m.GuestAgent, "hosting: path to the infra-guest binary. If empty, it is looked "+
 		"up on the PATH.")
 	addPodFlags(fs, &m.Pods)
@@ -165,10 +163,7 @@ func (o *Options) validateControllers() []error {
 	if o.Market.GuestsDir != "" && len(o.Market.GuestsFor) == 0 {
 		errs = append(errs, errors.New("--local-guests-dir: requires --local-guests-for, the accounts to run guests for"))
 	}
-	if _, err := o.Market.reach(); err != nil {
-		errs = append(errs, err)
-	}
-	if _, err := o.Market.MachineLimits.limits(); err != nil {
+	if err := o.Market.MachineLimits.ApplyTo(&qemu.Config{}, qemu.FlagName); err != nil {
 		errs = append(errs, err)
 	}
 	if a := o.Market.MachinesAddress; a != "" && net.ParseIP(a) == nil {

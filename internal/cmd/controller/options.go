@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 )
 
 const (
@@ -75,7 +76,7 @@ func NewOptions() *Options {
 		KCPExport:   export.DefaultExport,
 		Controllers: []string{Deployments},
 		Market: Market{
-			MaxPrice: "0", GuestsAddress: "127.0.0.1", SecretsNamespace: "default", MachineLimits: defaultMachineLimits(),
+			MaxPrice: "0", GuestsAddress: "127.0.0.1", SecretsNamespace: "default", MachineLimits: qemu.DefaultOptions(),
 			Pods: kubernetesguests.Config{Image: "docker.io/library/debian:13", Nameservers: []net.IP{net.IPv4(1, 1, 1, 1), net.IPv4(9, 9, 9, 9)}},
 		},
 		Workers: infra.DefaultWorkers,

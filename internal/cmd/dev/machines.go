@@ -46,16 +46,7 @@ func (o *Options) machineImage() (hostingv1alpha1.OfferedImage, error) {
 
 // newMachines returns the qemu provider, whose guests stop with the dev server.
 func newMachines(o *Options, agent string) (*supervisor.Provider, error) {
-	program, err := qemu.FindProgram(agent)
-	if err != nil {
-		return nil, err
-	}
-	reach, err := qemu.ParseReach(o.QEMUReach)
-	if err != nil {
-		return nil, err
-	}
-	return qemu.New(qemu.Config{
-		Config:  supervisor.Config{Dir: filepath.Join(o.DataDir, qemu.Name), Agent: agent, StopGuestsOnExit: true},
-		Program: program, Reach: reach, Limits: qemu.DefaultLimits(), FirstUID: qemu.DefaultFirstUID,
-	})
+	options := qemu.DefaultOptions()
+	options.Reach = o.QEMUReach
+	return options.NewProvider(qemu.Config{Config: supervisor.Config{Dir: filepath.Join(o.DataDir, qemu.Name), Agent: agent, StopGuestsOnExit: true}})
 }

@@ -10,9 +10,12 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/utils/ptr"
+
 	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -58,6 +61,9 @@ type Offer struct {
 	SharedPorts            string                   `json:"sharedPorts,omitempty"`
 	Reach                  []string                 `json:"reach,omitempty"`
 	Deny                   []string                 `json:"deny,omitempty"`
+	Bandwidth              *units.Bandwidth         `json:"bandwidth,omitempty"`
+	DiskBandwidth          *units.Bandwidth         `json:"diskBandwidth,omitempty"`
+	BlockedPorts           []int                    `json:"blockedPorts,omitzero"`
 	NestedVirtualization   bool                     `json:"nestedVirtualization,omitempty"`
 	Relay                  *Relay                   `json:"relay,omitempty"`
 }
@@ -76,6 +82,22 @@ func (o *Offer) images(standard hosting.OfferedImage) []hosting.OfferedImage {
 		}
 	}
 	return images
+}
+
+// machineOptions returns the options of the qemu provider.
+func (o *Offer) machineOptions() *qemu.Options {
+	m := qemu.DefaultOptions()
+	m.Reach, m.Deny, m.NestedVirtualization = o.Reach, o.Deny, o.NestedVirtualization
+	m.Bandwidth, m.DiskBandwidth = ptr.Deref(o.Bandwidth, m.Bandwidth), ptr.Deref(o.DiskBandwidth, m.DiskBandwidth)
+	if o.BlockedPorts != nil { // An empty list blocks no port.
+		m.BlockedPorts = o.BlockedPorts
+	}
+	return &m
+}
+
+// machineKey returns the key for a setting of qemu.Options.
+func machineKey(setting string) string {
+	return "offer." + cmp.Or(map[string]string{"disk-bandwidth": "diskBandwidth", "blocked-ports": "blockedPorts"}[setting], setting)
 }
 
 // Relay publishes the guests' ports on an SSH server.

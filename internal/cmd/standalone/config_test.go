@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -48,7 +50,7 @@ func TestConfigAsEditorsSaveIt(t *testing.T) {
 
 func TestInvalidConfig(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
-		{"requesters", "requestors", `line 7: unknown key "offer.requestors": use one of address, capacity,`},
+		{"requesters", "requestors", `line 7: unknown key "offer.requestors": use one of address, bandwidth,`},
 		{"dataDir", "datadir", `unknown key "datadir"`},
 		{"8Gi", "8", `line 10: offer.capacity.memory: invalid value "8": means only 8 bytes: use a size such as`},
 		{"8Gi", "1e999999999", "use a size such as"},
@@ -78,6 +80,14 @@ func TestInvalidConfig(t *testing.T) {
 		{"request:", "gateway: {relay: {server: a@b}}\nrequest:", `gateway.relay.hostKey "": not a public key`},
 		{"request:\n  maxPrice: 0", "gateway: {}", "gateway: serves only the guests that you request"},
 		{"address: bob.example.com", "relay: {server: a@b}\ngateway: {relay: {port: 20000}}", "gateway.relay.port 20000: guests use this port"},
+		{"/infra-apiserver", "/infra-apiserver\u00a0", `line 3: dataDir: invalid value "/var/lib/infra-apiserver\u00a0": contains a non-breaking space`},
+		{"request:", "backupDir: /backups\u202f# large\nrequest:", "(U+202F): remove it"},
+		{"address: ", "address: \u200b", "(U+200B): remove it"},
+		{`{name: small, source: "file:///srv/images/small"}`, "{name: host}", "offer.provider: is not set and defaults to qemu"},
+		{"address: bob.example.com", "bandwidth: 100Mb", `offer.bandwidth: invalid value "100Mb": the unit Mb can mean bits or bytes`},
+		{"address: bob.example.com", "diskBandwidth: 1kB/s", "offer.diskBandwidth 1"},
+		{"address: bob.example.com", "blockedPorts: [65561]", "offer.blockedPorts 65561: must be from 1 to 65535"},
+		{"address: bob.example.com", "provider: local\n  blockedPorts: [25]", "does not limit guests"},
 		{validConfig, "# nothing", "the file is empty"},
 	} {
 		_, err := parseConfig([]byte(strings.Replace(validConfig, c.old, c.new, 1)))
@@ -116,4 +126,31 @@ func TestUpgradeReplacesOnlyTheDefaultImage(t *testing.T) {
 	own := hosting.OfferedImage{Name: "debian-13", Source: "https://example.com/own#sha256=2"}
 	offer := &Offer{Images: []hosting.OfferedImage{{Name: "debian-13"}, {Name: "debian-13", Source: pinnedDefault + "sha512=d259"}, own, {Name: "other"}}}
 	require.Equal(t, []hosting.OfferedImage{next, next, own, {Name: "other"}}, offer.images(next))
+}
+
+func TestAnExistingDataDirKeepsItsInvisibleCharacter(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data\u00a0")
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	c, err := parseConfig([]byte(strings.Replace(validConfig, "/var/lib/infra-apiserver", dir, 1)))
+	require.NoError(t, err)
+	require.Equal(t, dir, c.DataDir)
+}
+
+func TestConfigLimitsMachines(t *testing.T) {
+	limitsOf := func(keys string) vm.Limits {
+		c, err := parseConfig([]byte(validConfig + keys))
+		require.NoError(t, err)
+		var config qemu.Config
+		require.NoError(t, c.Offer.machineOptions().ApplyTo(&config, machineKey))
+		return config.Limits
+	}
+	want := qemu.DefaultLimits()
+	require.Equal(t, want, limitsOf(""))
+	want.Bandwidth, want.DiskBandwidth, want.BlockedPorts = 10e6, 0, []uint16{25, 465}
+	require.Equal(t, want, limitsOf("  bandwidth: 80Mbit/s\n  diskBandwidth: 0\n  blockedPorts: [25, 465]\n"))
+	require.Empty(t, limitsOf("  blockedPorts: []\n").BlockedPorts)
+}
+
+func TestEachWarningAndRemedyHasALine(t *testing.T) {
+	require.Equal(t, "\nWarning: no KVM:\n  enable it (open: denied)\nWarning: one user:\n  use root", warningLines("no KVM: enable it (open: denied); one user: use root"))
 }

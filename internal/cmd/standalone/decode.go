@@ -8,10 +8,13 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -87,6 +90,8 @@ func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []er
 		return decodeText(node, out, path, units.ParseCores)
 	case out.Type() == reflect.TypeFor[resource.Quantity]():
 		return decodeText(node, out, path, units.ParseSize)
+	case out.Type() == reflect.TypeFor[units.Bandwidth]():
+		return decodeText(node, out.FieldByName("Quantity"), path, units.ParseBandwidth)
 	case out.Type() == reflect.TypeFor[int32]() && strings.HasSuffix(path.String(), "Seconds") && !isInt32(node):
 		return decodeText(node, out, path, units.ParseSeconds)
 	case out.Kind() == reflect.Struct && node.Kind == yaml.MappingNode:
@@ -102,8 +107,27 @@ func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []er
 		return invalid("a list, such as [a, b]")
 	case !decodeScalar(node, out):
 		return invalid(cmp.Or(map[reflect.Kind]string{reflect.String: "text", reflect.Bool: "true or false"}[out.Kind()], "a whole number"))
+	default:
+		return checkVisible(node, path)
 	}
 	return errs
+}
+
+// tolerantKeys matches the keys in whose values any kind of space is harmless.
+var tolerantKeys = regexp.MustCompile(`\.(description|maxPrice|price\.\w+|hostKey|ports|sharedPorts)$`)
+
+// checkVisible rejects the invisible characters that a value gets when it is copied from a web page.
+// It accepts the name of an existing file, because an installation may already use that name.
+func checkVisible(node *yaml.Node, path *field.Path) []error {
+	for _, r := range node.Value {
+		if r == ' ' || !unicode.In(r, unicode.Z, unicode.Cf) || tolerantKeys.MatchString(path.String()) {
+			continue
+		}
+		if _, err := os.Lstat(node.Value); err != nil {
+			return invalidValue(node, path, fmt.Errorf("contains a non-breaking space or another invisible character (%U): remove it", r))
+		}
+	}
+	return nil
 }
 
 // decodeScalar decodes text, a Boolean or a whole number, and reports whether the value is valid.

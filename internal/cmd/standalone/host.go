@@ -118,11 +118,20 @@ func (c *Config) checkQEMU(ctx context.Context, r *report) error {
 	case warning == nil:
 		r.line("QEMU", "works with KVM, and isolates each machine")
 	case warning.Reason == qemu.ReasonEmulated:
-		r.line("QEMU", "Warning: %s", warning.Message)
+		r.line("QEMU", "works without KVM%s", warningLines(warning.Message))
 	default:
-		r.line("QEMU", "works with KVM. Warning: %s", warning.Message)
+		r.line("QEMU", "works with KVM%s", warningLines(warning.Message))
 	}
 	return nil
+}
+
+// warningLines starts a new line for each problem and each remedy in the provider's warning.
+func warningLines(message string) string {
+	var out strings.Builder
+	for problem := range strings.SplitSeq(message, "; ") {
+		out.WriteString("\nWarning: " + strings.Replace(problem, ": ", ":\n  ", 1))
+	}
+	return out.String()
 }
 
 // capacityFor returns the capacity to offer: all cores, half of the memory, and half of the free

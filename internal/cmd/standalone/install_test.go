@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 func TestSetupInstallsAUserUnit(t *testing.T) {
@@ -128,6 +130,9 @@ func TestRestoreToAnotherDataDir(t *testing.T) {
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	m.edit("request:", "# My comment.\nrequest:")
 	m.start()
+	m.request("db", func(s *v1alpha1.InfraSpec) { s.Contracts[0].State = v1alpha1.ContractStaged }) // It is private, so only the store has it.
+	stored, err := m.api.Infras().Get(t.Context(), "db", metav1.GetOptions{})
+	require.NoError(t, err)
 	backup, moved := filepath.Join(m.home, "backup"), filepath.Join(m.home, "new: data")
 	m.run("backup", backup)
 	m.stop()
@@ -142,6 +147,10 @@ func TestRestoreToAnotherDataDir(t *testing.T) {
 	m.data = moved
 	m.start()
 	require.Contains(t, m.run("status"), "is free in "+moved)
+	restored, err := m.api.Infras().Get(t.Context(), "db", metav1.GetOptions{})
+	require.NoError(t, err)
+	require.Equal(t, stored.UID, restored.UID)
+	require.Equal(t, stored.Spec, restored.Spec)
 
 	// The installation now has an offer, but the data directory has no guests.
 	m.stop()

@@ -254,13 +254,7 @@ func (c *Config) newProvider(config qemu.Config) (*supervisor.Provider, error) {
 	if o.provider() == local.Name {
 		return local.New(config.Config, c.Account)
 	}
-	if config.Program, err = qemu.FindProgram(config.Agent); err != nil {
-		return nil, err
-	}
-	config.Reach, _ = qemu.ParseReach(o.Reach) // validate reports the errors
-	config.Deny, _ = qemu.ParseDeny(o.Deny)
-	config.NestedVirtualization, config.Limits, config.FirstUID = o.NestedVirtualization, qemu.DefaultLimits(), qemu.DefaultFirstUID
-	return qemu.New(config)
+	return o.machineOptions().NewProvider(config)
 }
 
 // relayConfig returns the relay's configuration for a validated offer and a private key. The

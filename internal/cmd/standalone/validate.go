@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
@@ -110,28 +111,19 @@ func (c *Config) validateOffer(p *problems) {
 	p.check("offer.ports", err)
 	_, _, err = parsePorts(o.SharedPorts)
 	p.check("offer.sharedPorts", err)
-	_, err = qemu.ParseReach(o.Reach)
-	p.check("offer.reach", err)
-	_, err = qemu.ParseDeny(o.Deny)
-	p.check("offer.deny", err)
+	*p = append(*p, o.machineOptions().ApplyTo(&qemu.Config{}, machineKey))
 	switch o.provider() {
 	case local.Name:
-		if len(o.Deny) > 0 {
-			p.add("offer.deny: the local provider does not restrict guests' connections: remove deny, or use the provider qemu")
-		}
-		if slices.ContainsFunc(o.Requesters, func(did string) bool { return did != c.Account }) || o.Relay != nil || o.Address != "" {
-			p.add("offer.provider local: does not isolate guests from this machine: use qemu, or list only your own account and remove relay and address")
-		}
-		if slices.ContainsFunc(o.Images, func(i hosting.OfferedImage) bool { return i.Source != "" && i.Source != "host" }) {
-			p.add("offer.images: the local provider has only this machine's programs: use images: [{name: host}]")
-		}
-		if len(o.WarmPool) > 0 {
-			p.add("offer.warmPool: the local provider does not support a warm pool: remove warmPool, or use the provider qemu")
-		}
+		c.validateLocalOffer(p)
 		return
 	case qemu.Name:
+		if o.Provider == "" && slices.ContainsFunc(o.Images, func(i hosting.OfferedImage) bool { return cmp.Or(i.Source, i.Name) == "host" }) {
+			p.add(`offer.provider: is not set and defaults to qemu, which has no image "host": add provider: local, or use images: [{name: %s}]`, installation.DefaultImage().Name)
+			return
+		}
 	default:
 		p.add("offer.provider %q: must be qemu or local", o.Provider)
+		return
 	}
 	for i, image := range offer.Spec.Images {
 		p.check(fmt.Sprintf("offer.images[%d].source:", i), qemu.CheckSource(image.Source))
@@ -141,6 +133,25 @@ func (c *Config) validateOffer(p *problems) {
 	}
 	if o.Relay != nil {
 		o.Relay.validate(p, "offer.relay")
+	}
+}
+
+func (c *Config) validateLocalOffer(p *problems) {
+	o := c.Offer
+	if len(o.Deny) > 0 {
+		p.add("offer.deny: the local provider does not restrict guests' connections: remove deny, or use the provider qemu")
+	}
+	if slices.ContainsFunc(o.Requesters, func(did string) bool { return did != c.Account }) || o.Relay != nil || o.Address != "" {
+		p.add("offer.provider local: does not isolate guests from this machine: use qemu, or list only your own account and remove relay and address")
+	}
+	if slices.ContainsFunc(o.Images, func(i hosting.OfferedImage) bool { return i.Source != "" && i.Source != "host" }) {
+		p.add("offer.images: the local provider has only this machine's programs: use images: [{name: host}]")
+	}
+	if len(o.WarmPool) > 0 {
+		p.add("offer.warmPool: the local provider does not support a warm pool: remove warmPool, or use the provider qemu")
+	}
+	if o.Bandwidth != nil || o.DiskBandwidth != nil || len(o.BlockedPorts) > 0 {
+		p.add("offer: the local provider does not limit guests: remove bandwidth, diskBandwidth and blockedPorts, or use the provider qemu")
 	}
 }
 

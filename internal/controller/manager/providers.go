@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 
 	"k8s.io/klog/v2"
 
@@ -40,7 +41,9 @@ func (providers Providers) logWarnings(ctx context.Context) {
 		case err != nil:
 			log.Error(err, "New guests cannot start", "provider", name)
 		case w != nil:
-			log.Info("Warning: guests are not isolated from this host", "provider", name, "reason", w.Reason, "message", w.Message)
+			for problem := range strings.SplitSeq(w.Message, "; ") {
+				log.Info("Warning: guests are not isolated from this host", "provider", name, "reason", w.Reason, "message", problem)
+			}
 		}
 	}
 }

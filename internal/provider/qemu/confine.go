@@ -94,7 +94,8 @@ func (k *kind) retryKVM(ctx context.Context) {
 	}
 }
 
-// warning describes the isolation features that the host lacks, or returns nil.
+// warning describes the isolation features that the host lacks, or returns nil. The message has the
+// form "PROBLEM: REMEDY; PROBLEM: REMEDY". It names no flag, because several commands show it.
 func (h *host) warning() *provider.Warning {
 	reason := ReasonUnconfined
 	var problems []string
@@ -104,11 +105,11 @@ func (h *host) warning() *provider.Warning {
 			"enable virtualization, and allow the group of /dev/kvm to use it ("+printable.Truncate(printable.Line(h.KVMError.Error()), maxKVMError)+")")
 	}
 	if !h.users {
-		problems = append(problems, "machines run as the controller's user and can access its files: run the controller as root, "+
-			"with a --qemu-guests-first-uid that can run QEMU")
+		problems = append(problems, "machines run as this program's user and can access its files: run it as root, "+
+			"and let the machines' own user IDs run QEMU")
 	}
 	if !h.scopes {
-		problems = append(problems, "machines share the controller's cgroup: run the controller as root on a host with systemd")
+		problems = append(problems, "machines share this program's cgroup: run it as root on a host with systemd")
 	}
 	if len(problems) == 0 {
 		return nil

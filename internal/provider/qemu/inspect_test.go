@@ -31,7 +31,7 @@ func TestWarningNamesWhatTheHostLacks(t *testing.T) {
 	for h, want := range map[host][2]string{
 		{emulation, true, true}:  {ReasonEmulated, "/dev/kvm"},
 		{emulation, true, false}: {ReasonEmulated, "systemd"},
-		{kvm, false, true}:       {ReasonUnconfined, "--qemu-guests-first-uid"},
+		{kvm, false, true}:       {ReasonUnconfined, "own user IDs"},
 	} {
 		if w := h.warning(); w == nil || w.Reason != want[0] || !strings.Contains(w.Message, want[1]) {
 			t.Errorf("%+v: got %+v, want %q", h, w, want)
