@@ -81,6 +81,6 @@ func warnIfRented(ctx context.Context, d *hosting.ManagedDeployment) {
 		disk = fmt.Sprintf("if `kubectl infra kept-disks` then lists the disk, the tenant has %s to bring the guest back with: kubectl infra undelete",
 			units.FormatDuration(time.Duration(seconds)*time.Second))
 	}
-	warning.AddWarning(ctx, "", fmt.Sprintf("deleting %s ends a guest of %s at once, whereas `kubectl infra evict` gives notice", d.Name, d.Spec.Tenant))
+	warning.AddWarning(ctx, "", fmt.Sprintf("deleting %s ends a guest of %s at once, whereas `kubectl infra host evict` gives notice", d.Name, d.Spec.Tenant))
 	warning.AddWarning(ctx, "", d.Name+": "+disk)
 }
