@@ -108,3 +108,12 @@ func TestDefaultBucketRequiresNoClaim(t *testing.T) {
 		t.Errorf("--backup-s3-config=%s, mount = %v, volume = %v, want the directory of the Secret", dir, mount, volume)
 	}
 }
+
+func TestWorkspaceLimitReachesTheController(t *testing.T) {
+	values := withBackups()
+	set(values, "backups.workspaceMaxBytes", "20Gi")
+	d, _ := backupObjects(t, values)
+	if got := flagOf(d.Spec.Template.Spec.Containers[0], "workspace-max-backup-bytes"); got != "20Gi" {
+		t.Errorf("--workspace-max-backup-bytes = %q, want 20Gi", got)
+	}
+}

@@ -85,8 +85,7 @@ func (d directory) write(ctx context.Context, name string, data []byte, publish 
 		return unavailable(err)
 	}
 	// Only packs are refused, because pruning must write locks and an index before it can free space.
-	isPack := path.Base(path.Dir(path.Dir(name))) == "data" && len(path.Base(path.Dir(name))) == 2
-	if isPack && !mayUseReserve(ctx) {
+	if isPack(name) && !mayUseReserve(ctx) {
 		if err := checkSpace(filepath.Dir(target), len(data)); err != nil {
 			return unavailable(err)
 		}
@@ -110,6 +109,10 @@ func (d directory) write(ctx context.Context, name string, data []byte, publish 
 		return unavailable(err)
 	}
 	return err
+}
+
+func isPack(name string) bool {
+	return path.Base(path.Dir(path.Dir(name))) == "data" && len(path.Base(path.Dir(name))) == 2
 }
 
 // mkdir creates a directory and its parents below the root, and makes their entries durable.

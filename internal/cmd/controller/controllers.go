@@ -20,6 +20,7 @@ import (
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
 // Valid values of --controllers.
@@ -59,6 +60,8 @@ type Market struct {
 	BackupDir string
 	// BackupS3Config is a directory whose files describe the default bucket for those backups.
 	BackupS3Config string
+	// WorkspaceMaxBackupBytes limits each workspace's use of that directory and bucket. Zero means no limit.
+	WorkspaceMaxBackupBytes int64
 	// AllowPrivateBackupStorage allows S3 servers at private addresses.
 	AllowPrivateBackupStorage bool
 	// GuestsDir is the data directory of the local provider. If it is empty, the provider is
@@ -105,6 +108,12 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 		"must share it. If empty, each contract that declares data requires --backup-s3-config or a Secret with an S3 url.")
 	fs.StringVar(&m.BackupS3Config, "backup-s3-config", m.BackupS3Config, "requester: directory that describes the default S3 bucket for backups, with the files "+
 		"url, accessKeyID and secretAccessKey, and optionally region and ca.crt. Contracts that have backups in --backup-dir continue to use that directory.")
+	fs.Func("workspace-max-backup-bytes", "requester: maximum `size` of the backups of each workspace except default in --backup-dir and the default bucket, "+
+		"such as 20Gi. The backups for a move or a release may use twice as much. By default, there is no limit.", func(text string) error {
+		size, err := units.ParseSize(text)
+		m.WorkspaceMaxBackupBytes = size.Value()
+		return err
+	})
 	fs.BoolVar(&m.AllowPrivateBackupStorage, "allow-private-backup-storage", m.AllowPrivateBackupStorage,
 		"requester: also store backups on S3 servers at loopback, link-local and private addresses.")
 	fs.StringVar(&m.GuestsDir, "local-guests-dir", m.GuestsDir, "hosting: data directory of the local provider, which runs "+

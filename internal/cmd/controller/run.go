@@ -171,7 +171,7 @@ func (o *Options) managerConfig(host *rest.Config, cluster kubernetes.Interface)
 		price, err := market.ParsePrice(m.MaxPrice)
 		errs = append(errs, err)
 		c.Requester, c.Secrets = &requester.Rules{Bidders: m.Bidders, MaxPrice: price, AllowPrivate: m.AllowPrivateGuests}, o.secrets(c, cluster)
-		c.Backups = manager.Backups{Dir: m.BackupDir, S3Config: m.BackupS3Config, AllowPrivate: m.AllowPrivateBackupStorage}
+		c.Backups = manager.Backups{Dir: m.BackupDir, S3Config: m.BackupS3Config, WorkspaceMaxBytes: m.WorkspaceMaxBackupBytes, AllowPrivate: m.AllowPrivateBackupStorage}
 	}
 	return c, errors.Join(errs...)
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
@@ -160,6 +161,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		return s, result, err
 	}
 	spec := p.c.Spec.Data
+	ctx = storage.WithQuota(ctx, p.urgent(kind))
 	w, err := p.repo.Begin(ctx, p.sizeLimit(ctx, kind))
 	if err != nil {
 		return s, result, err
@@ -245,11 +247,14 @@ func (p *pass) requiredPaths() (required, dropped []string) {
 	return previous, nil
 }
 
+// urgent reports whether a move, a release or a host's notice depends on a backup.
+func (p *pass) urgent(kind repository.Kind) bool { return kind == repository.Final || requested(p.c) }
+
 // sizeLimit returns how large a backup may make the repository. A move or release cannot wait for a
 // prune, so its backup may add up to maxSize to a repository of any size. Its retries share that amount.
 func (p *pass) sizeLimit(ctx context.Context, kind repository.Kind) int64 {
 	limit := p.c.Spec.Data.SizeLimit()
-	if kind != repository.Final && !requested(p.c) {
+	if !p.urgent(kind) {
 		return limit
 	}
 	if p.memory.sizeBefore <= 0 {

@@ -46,6 +46,8 @@ type Config struct {
 	Directory string
 	// S3Config is an optional directory whose files describe the default bucket for new repositories.
 	S3Config string
+	// WorkspaceMaxBytes limits the default location of each workspace except the default one. Zero means no limit.
+	WorkspaceMaxBytes int64
 	// Secrets is the source of the Secrets that describe other locations. It may be nil.
 	Secrets Secrets
 	// AllowPrivateGuests and AllowPrivateStorage allow loopback, link-local and private addresses.
@@ -91,7 +93,7 @@ func New(c Config) (*Controller, error) {
 	RegisterMetrics()
 	ctrl := &Controller{api: api, allWorkspaces: c.Workspaces, factory: factory, runner: framework.NewRunner[Key]("infra_backup", workers, clock.RealClock{})}
 	places := &locations{
-		directory: c.Directory, s3Config: c.S3Config,
+		directory: c.Directory, s3Config: c.S3Config, quota: c.WorkspaceMaxBytes,
 		secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
 	}
 	login := guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}

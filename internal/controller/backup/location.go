@@ -47,6 +47,8 @@ type Secrets interface {
 // locations implements Storage with a directory and with S3.
 type locations struct {
 	directory string
+	// quota is Config.WorkspaceMaxBytes.
+	quota int64
 	// s3Config is Config.S3Config. It is read for each task, so that new keys apply without a restart.
 	s3Config string
 	secrets  Secrets
@@ -82,6 +84,9 @@ func (l *locations) Locate(ctx context.Context, workspace string, secret *v1alph
 		return bucket, passwords, err
 	}
 	location, err := l.defaultLocation(workspace)
+	if err == nil && l.quota > 0 && workspace != framework.DefaultWorkspace {
+		location = storage.Quota(location, l.quota)
+	}
 	return location, passwords, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
+	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -83,6 +84,8 @@ type Backups struct {
 	Dir string
 	// S3Config is an optional directory whose files describe the default bucket.
 	S3Config string
+	// WorkspaceMaxBytes limits the default location of each workspace except the default one. Zero means no limit.
+	WorkspaceMaxBytes int64
 	// AllowPrivate allows S3 servers at loopback, link-local and private addresses.
 	AllowPrivate bool
 }
@@ -136,9 +139,12 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 		// The backup controller keeps its own number of workers, because each worker holds a transfer's buffers.
 		add(backup.New(backup.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets,
-			Directory: c.Backups.Dir, S3Config: c.Backups.S3Config,
+			Directory: c.Backups.Dir, S3Config: c.Backups.S3Config, WorkspaceMaxBytes: c.Backups.WorkspaceMaxBytes,
 			AllowPrivateStorage: c.Backups.AllowPrivate, AllowPrivateGuests: c.Requester.AllowPrivate, Locks: locks,
 		}))
+	}
+	if b := c.Backups; c.KCP != nil && cmp.Or(b.Dir, b.S3Config) != "" && b.WorkspaceMaxBytes == 0 {
+		klog.FromContext(ctx).Info("One workspace can fill the backup storage for all; set --workspace-max-backup-bytes (Helm: backups.workspaceMaxBytes)")
 	}
 	c.Providers.logWarnings(ctx)
 	if c.Bidder {

@@ -54,6 +54,9 @@ spec:
 {{- if $backups.s3SecretName }}
         - --backup-s3-config=/etc/infra-backup-s3
 {{- end }}
+{{- with $backups.workspaceMaxBytes }}
+        - "--workspace-max-backup-bytes={{ . }}"
+{{- end }}
 {{- if $gateway.enabled }}
         - --gateway-listen=:7480
 {{- with $gateway.trustedProxies }}
