@@ -98,6 +98,7 @@ func (c *Config) Complete() CompletedConfig {
 
 	c.GenericConfig.Authorization.Authorizer = filters.Authorizer{Authorizer: c.GenericConfig.Authorization.Authorizer, Open: c.ExtraConfig.Workspaces}
 	c.ExtraConfig.limits.Share(c.GenericConfig.MaxRequestsInFlight, c.GenericConfig.MaxMutatingRequestsInFlight)
+	c.GenericConfig.LongRunningFunc = withLongPolls(c.GenericConfig.LongRunningFunc)
 	build := c.GenericConfig.BuildHandlerChainFunc
 	c.GenericConfig.BuildHandlerChainFunc = func(h http.Handler, cfg *genericapiserver.Config) http.Handler {
 		return filters.New(c.ExtraConfig.limits.Handler(build(bufferWarnings(readBodies(h, cfg.MaxRequestBodyBytes, cfg.Serializer)), cfg), cfg.RequestInfoResolver, cfg.Serializer), cfg.Serializer, c.ExtraConfig.kcp)

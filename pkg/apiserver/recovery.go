@@ -2,12 +2,14 @@ package apiserver
 
 import (
 	"context"
+	"net/http"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/apiserver/pkg/registry/rest"
 
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
@@ -28,6 +30,14 @@ func (c completedConfig) installRecovery(resources map[string]rest.Storage) {
 	server.ValidateContract = c.validateContract
 	server.Authorizer, server.Stopping = c.generic.Authorization.Authorizer, c.generic.ShutdownInitiatedNotify()
 	server.Install(resources)
+}
+
+// withLongPolls also classifies the requester's wait for a query as long-running. Otherwise, the server
+// would report a timeout whenever a requester stops. The handler has its own timeout.
+func withLongPolls(others request.LongRunningRequestCheck) request.LongRunningRequestCheck {
+	return func(r *http.Request, info *request.RequestInfo) bool {
+		return info.Subresource == recovery.SubresourceBackupQueries || others != nil && others(r, info)
+	}
 }
 
 // validateContract applies the cluster's validating policies and webhooks to a ComputeContract that

@@ -97,6 +97,8 @@ func (s *Server) askRequester(ctx context.Context, q recovery.BackupQuery) (*rec
 
 // exchangeQuery stores the requester's answer, or gives the requester the next query.
 func (s *Server) exchangeQuery(ctx context.Context, _ string, x recovery.QueryExchange) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, recovery.BackupQueryTimeout)
+	defer cancel()
 	prefix := workspaceOf(ctx) + "/"
 	switch {
 	case x.Answer != nil && x.ID == 0:
@@ -109,8 +111,6 @@ func (s *Server) exchangeQuery(ctx context.Context, _ string, x recovery.QueryEx
 	if err := documents[none](s, readersDirectory).Create(ctx, "seen", none{}); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, recovery.BackupQueryTimeout)
-	defer cancel()
 	defer context.AfterFunc(wait.ContextForChannel(s.Stopping), cancel)()
 	next, err := documents[recovery.PendingQuery](s, queriesDirectory).Take(ctx, prefix)
 	if ctx.Err() != nil {
