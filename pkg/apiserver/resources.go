@@ -97,6 +97,7 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 		err := secrets.Spec(deployment.SpecOf).Admit(reader)(ctx, obj, old)
 		if err == nil {
 			warner.SharedHosts(ctx, obj, old)
+			warner.SecondGuest(ctx, obj, old)
 		}
 		return err
 	}

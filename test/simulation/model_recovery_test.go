@@ -205,7 +205,7 @@ func (m *model) checkConverged() {
 				m.fail("%s is %s: %s", name, p, c.Status.Message)
 			}
 		}
-		if keys := a.orphanKeys(); len(keys) > 0 && a.orphans == nil {
+		if keys := a.orphanKeys(); len(keys) > 0 && (a.orphans == nil || a.orphans.Status != "True") {
 			m.fail("M7: the orphans %q of %s are not reported", keys, short(a.did))
 		}
 	}

@@ -31,6 +31,8 @@ const maxDescribedOrphans = 3
 
 // orphanCensus describes the orphans that the last reconcile of an account found.
 type orphanCensus struct {
+	// shared is true if another installation, which may have been lost, has rented a guest.
+	shared bool
 	// checked maps each orphan's key to the time at which its receipt was last read.
 	checked map[string]time.Time
 	// abandoned counts other installations' guests whose heartbeat is stale.
@@ -57,6 +59,7 @@ func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 	holders := sets.New[string]()
 	var errs []error
 	for _, guest := range guests {
+		census.shared = census.shared || a.awards[guest.Key] != nil && !guest.Ours
 		if a.awards[guest.Key] == nil || !guest.Ours && !guest.Abandoned(a.now) {
 			continue
 		}
@@ -129,6 +132,10 @@ func (c orphanCensus) condition(now time.Time) *metav1.Condition {
 		out.Reason = v1alpha1.ReasonUnknownGuest
 		messages = append(messages, fmt.Sprintf("%d guest(s) run without a ComputeContract, including %s; run `kubectl infra orphans`, then adopt or release them",
 			len(c.checked), strings.Join(c.descriptions, " and ")))
+	}
+	if len(messages) == 0 && c.shared {
+		out.Status, out.Reason = metav1.ConditionFalse, "OtherInstallation"
+		messages = append(messages, "another installation has rented guests; if it was lost, run `kubectl infra takeover`, and adopt them")
 	}
 	if len(messages) == 0 {
 		return nil
