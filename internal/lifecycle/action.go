@@ -55,6 +55,8 @@ type Action struct {
 	Power v1alpha1.AwardPower
 	// Baseline is the value for SetBaseline. For Create, it is set together with Requested.
 	Baseline string
+	// Notice is the value of annotation.Notice for Create.
+	Notice string
 	// Requested is the fingerprint of the contract, if the spec for Create excludes a host that the
 	// contract permits.
 	Requested string

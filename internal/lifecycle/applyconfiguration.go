@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	metav1 "k8s.io/client-go/applyconfigurations/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	apply "socialweb.computer/infra-apiserver/pkg/generated/applyconfiguration/socialweb/v1alpha1"
 )
@@ -58,6 +59,9 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.Compute
 		WithSpec(spec)
 	if a.Baseline != "" {
 		out.WithAnnotations(map[string]string{v1alpha1.AnnotationBaseline: a.Baseline})
+	}
+	if a.Notice != "" {
+		out.WithAnnotations(map[string]string{annotation.Notice: a.Notice})
 	}
 	if d.connects(a.Contract) {
 		out.WithAnnotations(map[string]string{v1alpha1.AnnotationConnected: "true"})

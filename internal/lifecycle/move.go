@@ -160,6 +160,7 @@ func (s step) createStandby(old *v1alpha1.ComputeContract) Action {
 	create := s.create(s.replacementEntry.ComputeContract, v1alpha1.DataStandby)
 	if spec := *create.Spec; s.evacuates(old) && exclude(create.Spec, old.Status.Winner) {
 		create.Requested, create.Baseline = fingerprint(&spec), spec.Baseline()
+		create.Notice = compute.Notice(old).Message
 	}
 	return create
 }

@@ -96,7 +96,7 @@ func (g *guest) announcedEnd() *Problem {
 	default:
 		p.Remedy, p.Command = "Move the guest to another host", g.command("move NAME --to HOST")
 		if stuck != nil {
-			p.Message += "; the move is blocked: " + stuck.Message
+			p.Message += "; the move is blocked: " + strings.Replace(stuck.Message, " ("+p.Message+")", "", 1) // It can quote the notice.
 		}
 	}
 	return p

@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -60,9 +61,13 @@ func (d *decider) claim() {
 
 // explainNoBidders describes why the contract has no eligible bidder.
 func (d *decider) explainNoBidders() string {
-	switch {
+	switch notice := d.Contract.Annotations[annotation.Notice]; {
 	case d.VouchesPending:
 		return "the account's vouches have not been read yet"
+	case notice != "":
+		return "the host gave notice (" + notice + "), and no other host may receive the data: choose one with `kubectl infra move --to HOST`"
+	case slices.ContainsFunc(d.Bidders, func(did string) bool { return d.excluded(did) != "" }):
+		return "no bidders are allowed, because denyBidderDids excludes the listed ones: remove one from it, or list another host in bidderDids"
 	case len(d.Bidders) > 0 && len(d.Contract.Spec.BidderDIDs) == 0 && d.Contract.Spec.SecretsRef != nil:
 		return "no bidders are allowed, because Secrets go only to bidders that are listed by DID: list them in bidderDids"
 	case len(d.Bidders) > 0 && len(d.Contract.Spec.BidderDIDs) == 0 && d.Contract.Spec.Data != nil:

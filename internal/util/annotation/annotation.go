@@ -7,6 +7,10 @@ import (
 	"strings"
 )
 
+// Notice is the annotation with the notice because of which a ComputeContract excludes a host. It keeps
+// the host's reason after the old guest has ended, and is only displayed.
+const Notice = "infra.socialweb.computer/notice"
+
 // Enabled reports whether a Boolean annotation is switched on. Earlier releases accepted any value
 // that is not empty, so only the usual words for false switch it off.
 func Enabled(value string) bool {
