@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/util/health"
+	"socialweb.computer/infra-apiserver/internal/util/newaddress"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -46,6 +47,10 @@ var (
 			remedy: "Ask the host to resume the guest"},
 		{condition: v1alpha1.ConditionGuestStopped, status: isTrue, harmless: []string{v1alpha1.ReasonStopped}, severity: Critical,
 			remedy: "Start the guest", command: "start NAME"},
+		{condition: v1alpha1.ConditionReceiptCurrent, reason: newaddress.ReasonChanged, severity: Critical,
+			remedy: "Accept the new address", command: "accept-address NAME"},
+		{condition: v1alpha1.ConditionReceiptCurrent, reason: newaddress.ReasonRefused, severity: Critical,
+			remedy: "Ask the host to correct the address, and then accept it", command: "accept-address NAME"},
 		{condition: v1alpha1.ConditionGuestReachable, status: isFalse, severity: Critical,
 			remedy: "Ask the host whether its machine is online. If it is, restart the guest", command: "restart NAME"},
 	}

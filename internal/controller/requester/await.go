@@ -2,9 +2,7 @@ package requester
 
 import (
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -89,13 +87,8 @@ func (d *decider) accept(r *Receipt) string {
 		return "its host keys are not those of the kept disk"
 	}
 	d.recordKeepPeriod(r.Value)
-	d.status.Receipt = &v1alpha1.ContractReceipt{URI: r.Ref.Uri, CID: r.Ref.Cid}
-	d.status.Endpoints, d.status.SSHHostKeys = endpoints, r.Value.SshHostKeys
-	for _, e := range endpoints {
-		if e.Name == portSSH {
-			d.status.Endpoint = net.JoinHostPort(e.Address, strconv.Itoa(int(e.Port)))
-		}
-	}
+	d.pinEndpoints(r, endpoints)
+	d.status.SSHHostKeys = r.Value.SshHostKeys
 	return ""
 }
 
@@ -123,15 +116,7 @@ func (d *decider) endpoints(r *socialweb.MarketReceipt) (out []v1alpha1.Contract
 // compare sets conditions in two cases: the receipt has changed since it was accepted, or the
 // receipt announces the guest's end.
 func (d *decider) compare() {
-	endpoints, bad := d.endpoints(d.Receipt.Value)
-	same := bad == "" && slices.Equal(endpoints, d.status.Endpoints) && slices.Equal(d.Receipt.Value.SshHostKeys, d.status.SSHHostKeys) && d.ours(d.Receipt)
-	switch {
-	case !same:
-		d.setCondition(v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse, v1alpha1.ReasonReceiptChanged,
-			"the bidder changed the receipt after it was accepted; the accepted endpoints and host keys remain in use")
-	case condition(d.status.Conditions, v1alpha1.ConditionReceiptCurrent) != nil:
-		d.setCondition(v1alpha1.ConditionReceiptCurrent, metav1.ConditionTrue, v1alpha1.ReasonReceiptCurrent, "")
-	}
+	d.compareAddress()
 	if d.ours(d.Receipt) {
 		d.recordKeepPeriod(d.Receipt.Value)
 	}

@@ -36,6 +36,9 @@ func awaitsFinalBackup(c *v1alpha1.ComputeContract) bool {
 func (d *decider) release() {
 	if awaitsFinalBackup(d.Contract) && !d.hostConfirmedEnd() {
 		d.setProgress(v1alpha1.ReasonClosing, "waiting for the guest's final backup (`--skip-backup` gives it up)")
+		if d.Receipt != nil {
+			d.compareAddress() // The backup may require a new address.
+		}
 		if compute.MayBeFenced(d.Contract) {
 			d.requeueBy(d.Now.Add(finalBackupWait))
 			return

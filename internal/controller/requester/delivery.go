@@ -26,12 +26,13 @@ func acceptsReceipt(c *v1alpha1.ComputeContract, next *v1alpha1.ComputeContractS
 	return next != nil && next.Receipt != nil && c.Status.Receipt == nil
 }
 
-// decide calls Decide. If the decision accepts a receipt, it takes effect only after a successful
-// login to the guest.
+// decide calls Decide. If the decision accepts a receipt or a new address, it takes effect only after
+// a successful login to the guest.
 func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Decision, error) {
 	s.LoginErr = nil
 	next := Decide(r.rules(), s)
-	if !acceptsReceipt(s.Contract, next.Status) || adoptedAndStopped(s.Contract, next.Status) {
+	firstLogin := acceptsReceipt(s.Contract, next.Status) && !adoptedAndStopped(s.Contract, next.Status)
+	if !firstLogin && !changesAddress(s.Contract, next.Status) {
 		return next, nil
 	}
 	candidate := *s.Contract

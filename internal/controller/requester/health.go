@@ -131,7 +131,7 @@ func (d *decider) confirmFailure() {
 	if !d.guestUnreachable() {
 		meta.RemoveStatusCondition(&d.status.Conditions, kind)
 	}
-	if d.Failure == nil || !confirmationRequested(d.status) {
+	if d.Failure == nil || !confirmationRequested(d.status) || d.hasNewAddress() {
 		return
 	}
 	unreachable := condition(d.status.Conditions, v1alpha1.ConditionGuestReachable)

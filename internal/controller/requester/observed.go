@@ -61,7 +61,7 @@ type Observed struct {
 	// Guest is the status that the guest returned, or nil. GuestErr is set if the call failed.
 	Guest    *guest.Status
 	GuestErr error
-	// LoginErr is the error of the login that precedes accepting a receipt.
+	// LoginErr is the error of the login that precedes accepting a receipt or a new address.
 	LoginErr error
 	// InvalidReceipt is set if the lexicon or the API server rejects the bidder's receipt.
 	InvalidReceipt bool

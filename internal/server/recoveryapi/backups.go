@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/newaddress"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
 )
@@ -49,9 +50,10 @@ func backupPassword(key []byte, workspace string) (string, error) {
 var instructions = []string{
 	v1alpha1.AnnotationBackup, v1alpha1.AnnotationClaimBackups, v1alpha1.AnnotationSkipFinalBackup, v1alpha1.AnnotationAbortMove,
 	v1alpha1.AnnotationAbortedMove, v1alpha1.AnnotationStopFirst, v1alpha1.AnnotationForceMove, v1alpha1.AnnotationSkipStopBackup,
+	newaddress.Annotation,
 }
 
-// instruct sets one backup annotation of a ComputeContract.
+// instruct sets one of those annotations on a ComputeContract.
 func (s *Server) instruct(ctx context.Context, name string, instruction recovery.Instruction) (any, error) {
 	if !slices.Contains(instructions, instruction.Annotation) {
 		return nil, apierrors.NewBadRequest(fmt.Sprintf("annotation %.100q: must be one of %s", instruction.Annotation, strings.Join(instructions, ", ")))

@@ -1,0 +1,66 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/internal/util/newaddress"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// addressTimeout exceeds the requester's timeout for a login.
+const addressTimeout = time.Minute
+
+// AcceptAddress makes the requester use the address that a guest's host now publishes, and returns the
+// SSH endpoint. The receiver must be the client that serves ComputeContracts.
+func (c *Client) AcceptAddress(ctx context.Context, g GuestRef) (endpoint string, changed bool, err error) {
+	name, err := g.ComputeContractName()
+	if err != nil {
+		return "", false, err
+	}
+	cc, err := c.ComputeContract(ctx, name)
+	if err != nil {
+		return "", false, err
+	}
+	if cc.Status.Receipt == nil || cc.Status.Phase.Finished() {
+		return "", false, fmt.Errorf("%s has no guest: check its state with kubectl infra list", g)
+	}
+	if changed = awaitsConsent(cc); changed {
+		if cc, err = c.tryAddress(ctx, cc); err != nil {
+			return "", false, fmt.Errorf("%s: %w", g, err)
+		}
+	}
+	if refusal := compute.Condition(cc, v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse); refusal != nil {
+		return "", false, fmt.Errorf("%s keeps its address: %s; ask the host to check the guest's address and host key", g, printable.Line(refusal.Message))
+	}
+	return printable.Line(cc.Status.Endpoint), changed, nil
+}
+
+func awaitsConsent(cc *v1alpha1.ComputeContract) bool {
+	return compute.Reason(cc, v1alpha1.ConditionReceiptCurrent) == newaddress.ReasonChanged
+}
+
+// tryAddress gives the owner's consent until the requester has answered, so that the consent cannot apply to a later address.
+func (c *Client) tryAddress(ctx context.Context, cc *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
+	if err := StoppedError(cc); err != nil {
+		return nil, err
+	}
+	if err := c.Recovery().Instruct(ctx, cc.Name, newaddress.Annotation, cc.Status.Receipt.CID); err != nil {
+		return nil, err
+	}
+	waiting, stop := context.WithTimeout(ctx, addressTimeout)
+	defer stop()
+	answer, err := c.AwaitContract(waiting, cc.Name, func(cc *v1alpha1.ComputeContract) bool { return !awaitsConsent(cc) })
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = errors.New("the requester has not tried the new address: check that it runs and can read the host's account, and try again")
+	}
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), addressTimeout)
+	defer cancel()
+	return answer, errors.Join(err, c.Recovery().Instruct(cleanup, cc.Name, newaddress.Annotation, ""))
+}
