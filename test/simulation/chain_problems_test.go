@@ -59,7 +59,7 @@ func (s *site) checkSiteProblems() {
 	about := func(name, contract string) []problem.Problem {
 		return slices.DeleteFunc(slices.Clone(problems), func(p problem.Problem) bool { return p.Name != name || cmp.Or(p.Contract, contract) != contract })
 	}
-	if orphansOf(s.repo).Reason != "" && len(about(repo, "")) == 0 {
+	if orphansOf(s.repo).Status == "True" && len(about(repo, "")) == 0 {
 		s.violate("P1: %s has an orphan, but no problem", s.name)
 	}
 	for _, v := range sortedValues(s.views) {
