@@ -19,7 +19,7 @@ import (
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Config is the configuration file. docs/standalone.md describes its keys.
+// Config is the configuration file. docs/reference/hosting.md describes its keys.
 type Config struct {
 	Account                string   `json:"account"`
 	DataDir                string   `json:"dataDir"`

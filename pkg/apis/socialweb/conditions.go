@@ -18,8 +18,8 @@ const (
 	// contracts that you must stage and request again.
 	ConditionContractsCurrent = "ContractsCurrent"
 	// ConditionContractsConfigured is True once all guests have applied their user data, and False
-	// if a guest's user data failed. The condition is absent until either outcome occurs. It is
-	// also absent if no guest has user data. The message names the contracts.
+	// if a guest's user data failed. The condition is absent until either outcome occurs. If no guest
+	// has user data, it is True once the guests are deployed. The message names the contracts.
 	ConditionContractsConfigured = "ContractsConfigured"
 	// ConditionExecuting is False while contracts are requested but not allowed to run. The message gives
 	// the reason.

@@ -155,7 +155,7 @@ func neverStarted(o *Observed) bool {
 	return l != nil && !l.Applied && o.Deployment.Status.ObservedGeneration == 0 && !slices.ContainsFunc(o.Seen.Guests, started)
 }
 
-// remedies maps each diagnostic code to "cause: remedy". The table in docs/hosting.md is generated from it.
+// remedies maps each diagnostic code to "cause: remedy". The table in docs/reference/hosting.md is generated from it.
 var remedies = map[string]string{
 	provider.CodeFailed:                "a provider call failed and will be retried: run the hosting controller with -v=2 to log the error",
 	provider.CodeIdentityUsed:          "the guests of this identity were deleted, and an identity cannot be reused: create a ManagedDeployment with another identity",
