@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
 // Free is the price of a guest that costs nothing.
@@ -25,8 +26,8 @@ func TooLarge(guest, limit *socialweb.MarketRfp_Size) string {
 		unit         func(int64) *resource.Quantity
 	}{
 		{"cpu", guest.CpuMillis, limit.CpuMillis, func(n int64) *resource.Quantity { return resource.NewMilliQuantity(n, resource.DecimalSI) }},
-		{"memory", guest.MemoryBytes, limit.MemoryBytes, func(n int64) *resource.Quantity { return resource.NewQuantity(n, resource.BinarySI) }},
-		{"storage", guest.StorageBytes, limit.StorageBytes, func(n int64) *resource.Quantity { return resource.NewQuantity(n, resource.BinarySI) }},
+		{"memory", guest.MemoryBytes, limit.MemoryBytes, units.Bytes},
+		{"storage", guest.StorageBytes, limit.StorageBytes, units.Bytes},
 	} {
 		if f.guest != nil && f.limit != nil && *f.guest > *f.limit {
 			return fmt.Sprintf("its largest guest has %s %s, but %s was requested", f.name, f.unit(*f.limit), f.unit(*f.guest))

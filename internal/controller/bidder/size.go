@@ -5,6 +5,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/util/guestsize"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -17,21 +18,12 @@ func requestedSize(s *socialweb.MarketRfp_Size) (size guestsize.Size) {
 		size.CPU = resource.NewMilliQuantity(*s.CpuMillis, resource.DecimalSI)
 	}
 	if s.MemoryBytes != nil {
-		size.Memory = byteQuantity(*s.MemoryBytes)
+		size.Memory = units.Bytes(*s.MemoryBytes)
 	}
 	if s.StorageBytes != nil {
-		size.Storage = byteQuantity(*s.StorageBytes)
+		size.Storage = units.Bytes(*s.StorageBytes)
 	}
 	return size
-}
-
-// byteQuantity chooses the unit that gives the shorter text, such as 2G instead of 1953125Ki.
-func byteQuantity(bytes int64) *resource.Quantity {
-	format := resource.BinarySI
-	if bytes%1e6 == 0 && bytes%(1<<20) != 0 {
-		format = resource.DecimalSI
-	}
-	return resource.NewQuantity(bytes, format)
 }
 
 // setSize gives a workload the effective size of an rfp, so that quotas count that size.

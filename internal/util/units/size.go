@@ -133,6 +133,15 @@ func FormatSize(bytes int64) string {
 	return binary
 }
 
+// Bytes returns a size in the unit that gives the shorter text, such as 2G instead of 1953125Ki.
+func Bytes(bytes int64) *resource.Quantity {
+	format := resource.BinarySI
+	if bytes%1e6 == 0 && bytes%(1<<20) != 0 {
+		format = resource.DecimalSI
+	}
+	return resource.NewQuantity(bytes, format)
+}
+
 // inUnits formats bytes with at most one decimal place, and reports whether the text is exact.
 func inUnits(bytes int64, base float64, suffix string) (text string, exact bool) {
 	value, unit := float64(bytes), "B"
