@@ -129,7 +129,7 @@ STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/s
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross test test-integration test-postgres test-console race fuzz e2e e2e-console e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-webapps e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node release: export GOGC := 400
+verify cross simulation test test-integration test-postgres test-console race fuzz e2e e2e-console e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-webapps e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node release: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.

@@ -39,6 +39,11 @@ func TestClaimAsksPredecessorDespiteStaleProbe(t *testing.T) {
 	checkSchedule(t, 56, newDataSchedule(56))   // The status shows a stopped guest.
 }
 
+func TestStoreIsRestoredAfterALoss(t *testing.T) {
+	t.Parallel()
+	checkSchedule(t, 171, newDataSchedule(171))
+}
+
 func TestRestoredStoreDoesNotReleaseServingStandby(t *testing.T) {
 	t.Parallel()
 	checkSchedule(t, 335, newDataSchedule(335))

@@ -92,6 +92,7 @@ func (s *site) restore(dump siteDump) {
 }
 
 func (s *site) load(dump siteDump) {
+	s.forgetLosses()
 	s.siteStore = dump.siteStore
 	s.views, s.contracts.items = maps.Clone(dump.views), maps.Clone(dump.contracts)
 	s.incarnation, s.backupsKnown = s.tick(), map[types.UID]types.UID{}
