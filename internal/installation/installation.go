@@ -7,6 +7,7 @@
 //
 //	lock              held while a process uses the directory
 //	etcd/             the API server's database
+//	uses-database     exists if PostgreSQL has replaced etcd
 //	pki/              the certificate authority and its certificates
 //	credentials/      the credentials of each AtprotoRepo
 //	secrets/          the Secrets that guests receive
@@ -18,7 +19,9 @@ package installation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/installation/secretfiles"
@@ -77,13 +80,33 @@ func (in *Installation) StartStore(ctx context.Context) error {
 	c := in.config
 	if c.Database != "" {
 		return c.Steps.Do(ctx, "database", func(ctx context.Context) (string, error) {
-			return pgetcd.Location(c.Database), pgetcd.Check(ctx, pgetcd.Config{Database: c.Database})
+			err := pgetcd.Check(ctx, pgetcd.Config{Database: c.Database})
+			if err == nil {
+				_ = WritePrivate(filepath.Join(c.DataDir, DatabaseMarker), nil) // a full disk must not prevent the start
+			}
+			return pgetcd.Location(c.Database), err
 		})
+	}
+	if err := CheckEtcdIsCurrent(c.DataDir); err != nil {
+		return err
 	}
 	return c.Steps.Do(ctx, "etcd", func(ctx context.Context) (endpoint string, err error) {
 		in.etcd, err = StartEtcd(ctx, filepath.Join(c.DataDir, "etcd"))
 		return in.etcd.Endpoint(), err
 	})
+}
+
+// DatabaseMarker is the file that marks a data directory whose store is in PostgreSQL.
+const DatabaseMarker = "uses-database"
+
+// CheckEtcdIsCurrent returns an error if a database has replaced the etcd of a data directory.
+func CheckEtcdIsCurrent(dataDir string) error {
+	marker := filepath.Join(dataDir, DatabaseMarker)
+	if _, err := os.Stat(marker); err == nil {
+		return fmt.Errorf("the data directory %q was last used with PostgreSQL, so its etcd data is outdated or missing: "+
+			"set --database (standalone: database), or delete %s to use etcd anyway", dataDir, marker)
+	}
+	return nil
 }
 
 // Close stops the store and releases the data directory.

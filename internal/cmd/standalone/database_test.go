@@ -5,6 +5,7 @@ package standalone
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -32,4 +33,19 @@ func TestRestoreIntoAnEmptyDatabase(t *testing.T) {
 	m.start()
 	_, err = m.api.Infras().Get(t.Context(), "web", metav1.GetOptions{})
 	require.NoError(t, err)
+}
+
+func TestReturnToEtcdRequiresARestore(t *testing.T) {
+	m, backup := newMachine(t), filepath.Join(t.TempDir(), "backup")
+	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
+	setting := "database: " + strconv.Quote(testpostgres.New(t).DSN()) + "\n"
+	m.edit("dataDir:", setting+"dataDir:")
+	m.start()
+	m.run("backup", backup)
+	m.stop()
+	m.edit(setting, "")
+	m.fails("was last used with PostgreSQL", "backup", backup)
+	m.fails("was last used with PostgreSQL")
+	m.run("restore", backup)
+	m.start()
 }

@@ -38,6 +38,9 @@ func (c *Config) withStore(ctx context.Context, do func(*clientv3.Client) error)
 		defer client.Close() //nolint:errcheck // it only cancels contexts
 		return do(client)
 	}
+	if err := installation.CheckEtcdIsCurrent(c.DataDir); err != nil {
+		return err
+	}
 	if _, err := os.Stat(c.path("etcd")); err != nil {
 		return fmt.Errorf("dataDir %q contains no store: start the service first (%w)", c.DataDir, err)
 	}
@@ -130,5 +133,8 @@ func (c *Config) loadStore(ctx context.Context, keys map[string][]byte) (previou
 	} else if err != nil {
 		return "", err
 	}
-	return previous, os.Rename(dir, c.path("etcd"))
+	if err := os.Rename(dir, c.path("etcd")); err != nil {
+		return previous, err
+	}
+	return previous, os.RemoveAll(c.path(installation.DatabaseMarker))
 }
