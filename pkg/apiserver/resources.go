@@ -92,12 +92,13 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 	infras, ephemeral := infracollection.InfraCollection(), infracollection.EphemeralInfraCollection()
 	infras.Admit = c.admit(execution.ForInfraCollections(repos))
 	ephemeral.Admit = c.admit(execution.ForEphemeralInfraCollections(repos))
-	warner := guestwarning.Warner{Resources: made}
+	warner := guestwarning.Warner{Resources: made, HostCluster: c.generic.SharedInformerFactory != nil}
 	admit := func(ctx context.Context, obj, old runtime.Object) error {
 		err := secrets.Spec(deployment.SpecOf).Admit(reader)(ctx, obj, old)
 		if err == nil {
 			warner.SharedHosts(ctx, obj, old)
 			warner.SecondGuest(ctx, obj, old)
+			warner.Mistakes(ctx, obj, old)
 		}
 		return err
 	}

@@ -3,6 +3,7 @@ package guestwarning
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/util/annotation"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -29,6 +31,28 @@ func dataFate(c *socialweb.ComputeContract) string {
 		return "the guest does not answer for a final backup" + unsaved(c) + "; earlier backups are kept"
 	}
 	return "a final backup is attempted first; backups are kept" + missingPaths(c)
+}
+
+// unreachedGuests returns the warnings for adopted guests with data that a write ends before the first
+// login. Their contracts are not Deployed yet, and their release does not wait for a backup.
+func (w Warner) unreachedGuests(ctx context.Context, old, updated *deployment) (warnings []string) {
+	for _, r := range old.status.Requests {
+		if was := old.requested(r.Contract); was == nil || was.Data == nil || updated.requested(r.Contract) != nil {
+			continue
+		}
+		stored, ok := w.get(ctx, "computecontracts", r.ComputeContract, "").(*socialweb.ComputeContract)
+		c := &v1alpha1.ComputeContract{}
+		if !ok || v1alpha1.Convert_socialweb_ComputeContract_To_v1alpha1_ComputeContract(stored, c, nil) != nil {
+			continue
+		}
+		adopted := compute.Adopted(c) && !compute.Undeleting(c) && c.Status.Attempt != nil
+		if adopted && c.Status.Receipt == nil && !compute.Departing(c) {
+			g := guest{Deployment: argument(old.kind, old.Name), Contract: r.Contract, Award: path.Base(c.Status.Attempt.RFP.URI)}
+			g.Data = "no final backup is taken, because this installation has not logged in to the guest yet; earlier backups are kept"
+			warnings = append(warnings, g.Warning())
+		}
+	}
+	return warnings
 }
 
 // unsaved returns a clause that says which changes no backup has, or "" if no backup is known.

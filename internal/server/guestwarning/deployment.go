@@ -64,7 +64,7 @@ func (d *deployment) requested(name string) *socialweb.Contract {
 // Deployment returns the warnings for a write to an Infra or an EphemeralInfra.
 func (w Warner) Deployment(ctx context.Context, change registry.Change) []string {
 	old, updated := deploymentOf(change.Old), deploymentOf(change.New)
-	var warnings []string
+	warnings := w.unreachedGuests(ctx, old, updated)
 	for _, status := range old.status.Contracts {
 		if status.Phase != socialweb.ContractPhaseDeployed || old.requested(status.Name) == nil {
 			continue

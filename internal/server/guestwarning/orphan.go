@@ -28,3 +28,22 @@ func Orphan(award string, subject *v1alpha1.AwardSubject) string {
 	}
 	return g.Warning()
 }
+
+// Adoption returns the warnings for the adoption of an orphan by a contract of the given spec.
+func Adoption(spec *v1alpha1.InfraSpec, contract string) (warnings []string) {
+	for _, c := range spec.Contracts {
+		if c.Name != contract {
+			continue
+		}
+		if c.Data != nil && spec.BackupOf(contract) == nil {
+			warnings = append(warnings, fmt.Sprintf("spec.backups has no entry for contract %q, so the adopted guest is not backed up: "+
+				"apply your manifest, because a record does not contain that field", contract))
+		}
+		replaces := c.Replace == v1alpha1.ReplaceOnFailure || c.Replace == v1alpha1.ReplaceOnChange
+		if after := spec.ReplaceUnreachableAfterSeconds; after != nil && replaces {
+			warnings = append(warnings, fmt.Sprintf("the adopted guest is replaced without its disk if it is unreachable for %d seconds: "+
+				"if its host is down, remove spec.replaceUnreachableAfterSeconds until the host returns", *after))
+		}
+	}
+	return warnings
+}

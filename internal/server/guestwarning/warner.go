@@ -25,6 +25,8 @@ const listTimeout = 2 * time.Second
 type Warner struct {
 	// Resources is the group's storage by resource name. It must be complete before the first request.
 	Resources map[string]rest.Storage
+	// HostCluster is true if a cluster's garbage collector is responsible for the default workspace.
+	HostCluster bool
 }
 
 // get returns an object of the request's workspace, or nil if it cannot be read.

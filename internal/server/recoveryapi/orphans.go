@@ -123,6 +123,9 @@ func (s *Server) adoption(ctx context.Context, scope orphanScope, repo string, r
 	}
 	setData(&adopted.Spec, deployment, request.Contract)
 	s.approveConnections(ctx, adopted, deployment)
+	for _, text := range guestwarning.Adoption(&deployment.Spec.InfraSpec, request.Contract) {
+		warning.AddWarning(ctx, "", text)
+	}
 	return adopted, nil
 }
 

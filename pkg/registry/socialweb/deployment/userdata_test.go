@@ -22,3 +22,17 @@ func TestUserDataWarnings(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestMountOverDataGetsAWarning(t *testing.T) {
+	t.Parallel()
+	for mounts, want := range map[string]int{
+		"[[vdb, /srv/db]]": 1, "[[vdb, /srv/, ext4]]": 1, "[[vdb, /srv/d]]": 0, "[[vdb, null], [vdc], [vdd, ''], x]": 0, "7": 0,
+	} {
+		got := userDataWarnings(&socialweb.InfraSpec{Contracts: []socialweb.Contract{{
+			UserData: "#cloud-config\nmounts: " + mounts, Image: "https://example.com/debian.qcow2", Data: &socialweb.ContractData{Paths: []string{"/srv/db"}},
+		}}})
+		if len(got) != want {
+			t.Errorf("mounts %s: warnings = %q, want %d", mounts, got, want)
+		}
+	}
+}
