@@ -72,7 +72,8 @@ func Gate(d *Deployment, w Workspace, repo *v1alpha1.AtprotoRepo, collection *Co
 	case execution == v1alpha1.ExecutionFollow && granted:
 		return Verdict{Allowed: true}
 	case execution == v1alpha1.ExecutionFollow:
-		return Verdict{Reason: "NotGranted", Message: who + " has execution Follow, but the user who set it lacks the verb execute"}
+		return Verdict{Reason: "NotGranted", Message: who + " has execution Follow, but the user who set it lacks the verb execute: " +
+			"as a user with that verb, set spec.execution to ObserveOnly and then to Follow"}
 	}
 	pending := repo.Spec.Access == v1alpha1.AccessReadWrite
 	return Verdict{Reason: "NotWritable", Pending: pending, Message: fmt.Sprintf("AtprotoRepo %s is not writable: its records run only with execution Follow, which requires the verb execute", repo.Name)}

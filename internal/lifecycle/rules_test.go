@@ -78,6 +78,9 @@ func TestGate(t *testing.T) {
 		if v.Reason != c.want || v.Allowed != (c.want == "") || (v.Message == "") != v.Allowed {
 			t.Errorf("%s: verdict = %+v, want reason %q", c.name, v, c.want)
 		}
+		if c.want == "NotGranted" && !strings.Contains(v.Message, "ObserveOnly and then to Follow") {
+			t.Errorf("%s: message = %q, want the remedy", c.name, v.Message)
+		}
 	}
 	d := infra(requested)
 	if v := Gate(d, WorkspaceStatic, nil, nil); !v.Allowed {

@@ -56,7 +56,8 @@ func (o *KCPOptions) AddFlags(fs *pflag.FlagSet) {
 		"Path prefix before /clusters/<workspace>/… in the URL that kcp uses for this server. May be empty.")
 	fs.StringSliceVar(&o.ExecuteDIDs, flagKCPExecution[2:], o.ExecuteDIDs,
 		"Accounts whose records a workspace may execute: DID for all workspaces, or WORKSPACE/DID for one. The server cannot "+
-			"identify workspace users, so you cannot grant them the verb execute.")
+			"identify workspace users, so you cannot grant them the verb execute. Removing an account does not revoke "+
+			"existing grants: to revoke one, set spec.execution to ObserveOnly.")
 }
 
 // Validate returns all errors that can be detected on the local machine.

@@ -12,6 +12,7 @@ import (
 	genericapiserver "k8s.io/apiserver/pkg/server"
 	genericoptions "k8s.io/apiserver/pkg/server/options"
 	basecompatibility "k8s.io/component-base/compatibility"
+	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/server/certs/etcdcerts"
@@ -157,6 +158,7 @@ func (o *Options) validateGeneric() []error {
 
 // Config builds the server's configuration from the options.
 func (o *Options) Config() (*Config, error) {
+	o.logRiskyFlags(klog.Background())
 	if err := o.openDatabase(context.Background()); err != nil {
 		return nil, err
 	}

@@ -43,7 +43,8 @@ type QuotaOptions struct {
 // AddFlags binds the options to flags.
 func (o *QuotaOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.IntVar(&o.MaxObjects, "workspace-max-objects", o.MaxObjects,
-		"Maximum number of objects of all kinds in each workspace except default. 0 means no limit.")
+		"Maximum number of objects of all kinds in each workspace except default. 0 means no limit. Also set --workspace-max-bytes, "+
+			"because a creation that the PDS never answers counts only as bytes.")
 	fs.StringVar(&o.MaxBytes, "workspace-max-bytes", o.MaxBytes,
 		"Maximum size in etcd of the objects in each workspace except default, such as 64Mi. Empty means no limit.")
 	fs.Float64Var(&o.WriteRate, "workspace-write-rate", o.WriteRate,

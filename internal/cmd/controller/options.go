@@ -104,7 +104,8 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.ServerKubeconfig, "server-kubeconfig", o.ServerKubeconfig,
 		"Path to a kubeconfig file for connecting directly to the API server. Defaults to the host cluster.")
 	fs.StringVar(&o.ContractsKubeconfig, "contracts-kubeconfig", o.ContractsKubeconfig,
-		"Path to the kubeconfig file of the server that serves ComputeContracts. Defaults to the server that serves Infras.")
+		"Path to the kubeconfig file of the server that serves ComputeContracts. Defaults to the server that serves Infras. "+
+			"Only one installation may use that server, because the controller releases contracts whose Infra it cannot find.")
 	fs.BoolVar(&o.Workspaces, "workspaces", o.Workspaces, "Reconcile all workspaces through /clusters/<workspace>/apis/…. If "+
 		"false, reconcile only the workspace at /apis/….")
 	fs.StringVar(&o.KCPKubeconfig, "kcp-kubeconfig", o.KCPKubeconfig,
