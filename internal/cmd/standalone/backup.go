@@ -284,6 +284,7 @@ func (c *cli) restore(ctx context.Context, b *backup, dataDir string, out io.Wri
 	if config.Request != nil && !config.hasGuestBackups() {
 		fmt.Fprintf(out, "If your contracts declare data, copy their backups to %s before you start the service.\n", config.backupDir())
 	}
+	fmt.Fprintln(out, "If the backup is from another machine, disable the service there, because both services would manage the same guests.")
 	fmt.Fprintf(out, "Start the service:\n%s%sThen look for guests that are newer than the backup:\n  kubectl-infra orphans\n",
 		c.prepareStart(), c.installKubeconfig(config))
 	return nil

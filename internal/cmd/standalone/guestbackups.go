@@ -74,4 +74,13 @@ func (s *status) reportBackups(ctx context.Context, r *report) {
 	case s.config.hasGuestBackups():
 		r.line(label, "contracts that have backups in %s continue to use that directory, where %s is free", dir, units.FormatSize(space.Free))
 	}
+	if s.config.Database == "" && s.config.hasGuestBackups() && sameDevice(dir, s.config.DataDir) {
+		r.line("", "that directory is on the store's disk: keep a copy elsewhere, or move it to another disk and set backupDir")
+	}
+}
+
+// sameDevice reports whether two files exist on the same file system.
+func sameDevice(a, b string) bool {
+	var first, second syscall.Stat_t
+	return syscall.Stat(a, &first) == nil && syscall.Stat(b, &second) == nil && first.Dev == second.Dev
 }

@@ -55,6 +55,7 @@ func TestBackupAndRestoreLeaveGuestsBackupsAlone(t *testing.T) {
 	require.Equal(t, "after", m.read(snapshot))
 	require.NoError(t, os.RemoveAll(dir))
 	require.Contains(t, m.run("restore", file), "copy their backups to "+dir)
+	require.Contains(t, m.run("restore", file), "disable the service there")
 }
 
 // The configured directory is on a volume that is not mounted. The service must start without
@@ -69,6 +70,9 @@ func TestMissingBackupDirIsNotCreated(t *testing.T) {
 	require.Contains(t, m.needsAttention(), "Problem: "+dir+": no such file or directory: mount its volume")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	require.Contains(t, m.run("status"), "is backed up to "+dir)
+	require.NotContains(t, m.run("status"), "the store's disk")
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "default"), 0o700))
+	require.Contains(t, m.run("status"), "the store's disk")
 
 	m.edit("dataDir:", "backupS3Config: "+t.TempDir()+"\ndataDir:")
 	require.Contains(t, m.needsAttention(), "url is missing or empty")

@@ -20,7 +20,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/installation"
-	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
 // reloader applies changes of request.bidders and offer.requesters to the running service. This
@@ -107,7 +106,7 @@ func (c *Config) digest() string {
 }
 
 func setRequesters(ctx context.Context, running installation.Running, requesters []string) error {
-	api, err := hostingclient.NewForConfig(running.Server)
+	api, err := offerClient(running.Server)
 	if err != nil {
 		return err
 	}

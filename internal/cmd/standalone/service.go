@@ -281,10 +281,18 @@ func (c *Config) computeOffer() *hosting.ComputeOffer {
 	}}
 }
 
+// offerClient returns the client with which the service writes its offer. It ignores the server's
+// warning that the service overwrites edits.
+func offerClient(server *rest.Config) (*hostingclient.HostingV1alpha1Client, error) {
+	config := rest.CopyConfig(server)
+	config.WarningHandlerWithContext = rest.NoWarnings{}
+	return hostingclient.NewForConfig(config)
+}
+
 // applyOffer makes the ComputeOffer match the configuration, but leaves its drain setting
 // unchanged. It refuses a change that would leave guests without a controller.
 func (c *Config) applyOffer(ctx context.Context, server *rest.Config) error {
-	client, err := hostingclient.NewForConfig(server)
+	client, err := offerClient(server)
 	if err != nil {
 		return err
 	}

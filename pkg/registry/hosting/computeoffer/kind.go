@@ -42,6 +42,7 @@ func Kind() registry.Kind {
 		ValidateStatusUpdate: func(o, old runtime.Object) field.ErrorList {
 			return validation.ValidateComputeOfferStatusUpdate(offer(o), offer(old))
 		},
+		Warnings:   overwrittenEdit,
 		Finalizers: []string{hosting.FinalizerGuests},
 		Columns:    columns,
 	}
