@@ -36,6 +36,15 @@ func (p *guestPair) checkHandover() error {
 
 func (p *guestPair) paths() string { return printable.Line(strings.Join(p.spec.Data.Paths, ", ")) }
 
+// unchecked returns a sentence to append to a confirmation if no check guards the move of the
+// contract's data, and otherwise "".
+func (p *guestPair) unchecked() string {
+	if p.spec.Data == nil || slices.ContainsFunc(p.Deployment.Spec.Checks, func(c v1alpha1.Check) bool { return c.Contract == p.Contract }) {
+		return ""
+	}
+	return " The contract has no check in spec.checks, so the old guest ends even if a service does not work in the new one."
+}
+
 // Move replaces a contract's guest with a guest at the host that has the given DID. It makes that
 // host the contract's only bidder.
 func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *DataOptions) (*DataResult, error) {
@@ -93,7 +102,7 @@ func (p *guestPair) confirmMove(ctx context.Context, host string, o *DataOptions
 	if p.spec.Data == nil {
 		o.Warn(p.String() + " declares no data, so its disk is not moved: the new guest starts with an empty disk")
 	}
-	return o.confirm(ctx, "This replaces the guest of %s with a guest at %s. %s", p, host, fate)
+	return o.confirm(ctx, "This replaces the guest of %s with a guest at %s. %s", p, host, fate+p.unchecked())
 }
 
 // awaitReplacement is like awaitResult, for an edit that requires a new guest.

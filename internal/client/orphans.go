@@ -44,6 +44,15 @@ func (c *Client) UnmanagedGuests(ctx context.Context, server *Client) ([]Unmanag
 	return slices.DeleteFunc(all, func(g UnmanagedGuest) bool { return recovery.Manager(contracts.Items, g.Key) != nil }), nil
 }
 
+// Inherited reports whether a guest is known to be an orphan that another installation requested before a takeover.
+func (c *Client) Inherited(ctx context.Context, g UnmanagedGuest) bool {
+	if !g.Ours {
+		return false
+	}
+	repo, err := c.repo(ctx, g.Repo)
+	return err == nil && string(repo.UID) != g.Holder
+}
+
 // FindAward returns the guest with the given award.
 func FindAward(guests []UnmanagedGuest, award string) (UnmanagedGuest, error) {
 	i := slices.IndexFunc(guests, func(g UnmanagedGuest) bool { return g.Key == award })

@@ -32,7 +32,7 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size v1alpha1.Comp
 			return nil, err
 		}
 		o.Warn("a resize replaces the guest, changes its addresses, and runs its user data again. " + fate)
-		if err := o.confirm(ctx, "This replaces the guest of %s.", p); err != nil {
+		if err := o.confirm(ctx, "This replaces the guest of %s.%s", p, p.unchecked()); err != nil {
 			return nil, err
 		}
 	}

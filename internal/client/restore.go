@@ -222,7 +222,7 @@ func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOpt
 		data = "starts empty"
 	}
 	return o.confirm(ctx, "This replaces the guest of %s with a guest that %s. The old guest first attempts a final backup of %s. "+
-		"Its other files are not kept.", p, data, p.paths())
+		"Its other files are not kept.%s", p, data, p.paths(), p.unchecked())
 }
 
 // restores reports whether an earlier command has started the restore of a backup, which is not complete.

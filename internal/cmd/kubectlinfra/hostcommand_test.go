@@ -94,7 +94,7 @@ func TestHostCommands(t *testing.T) {
 
 	require.Zero(t, w.onTerminal("n", "host", "evict", prefix, "--after", "2 hours", "--yes").code)
 	at := w.hostSummary().Guests[0].EndsAt
-	w.run(t, "host", "evict", prefix, "--reason", "moving")
+	require.Contains(t, w.do(t.Context(), "host", "evict", prefix, "--reason", "moving").err, "does not ban the tenant")
 	require.Equal(t, at, w.hostSummary().Guests[0].EndsAt, "a new reason must keep the time")
 	require.Contains(t, w.run(t, "host"), "evicted, ends in 120m: moving")
 	w.awaitRecord(lexicons.MarketReceipt, name, "endsAt", at.UTC().Format(time.RFC3339))

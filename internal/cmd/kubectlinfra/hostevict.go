@@ -71,6 +71,7 @@ func evictGuests(cmd *cobra.Command, s Streams, c *client.Client, guests []*clie
 		fmt.Fprintf(s.Out, "eviction of guest %s scheduled\n", g.Name)
 	}
 	fmt.Fprint(s.Out, unprinted)
+	fmt.Fprintln(s.Err, "An eviction does not ban the tenant, who can rent again or undelete the guest while the offer's requesters admit the account.")
 	return nil
 }
 

@@ -41,6 +41,9 @@ func newOrphans(f *factory, s Streams) *cobra.Command {
 				for i := range guests {
 					bidders[i] = guests[i].Bidder
 				}
+				if slices.ContainsFunc(guests, func(g client.UnmanagedGuest) bool { return c.Inherited(cmd.Context(), g) }) {
+					fmt.Fprintln(s.Err, "This list includes guests from before a takeover. Do not release one that the previous installation still uses.")
+				}
 				return printOrphans(s, guests, f.clusterIdentities().Handles(cmd.Context(), bidders))
 			}
 			orphan, err := client.FindAward(guests, release)

@@ -61,6 +61,9 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 			for _, name := range names {
 				err = errors.Join(err, reportRebuild(ctx, c, name, deadline, s.Out))
 			}
+			if len(names) > 0 {
+				fmt.Fprintln(s.Err, "A rebuild does not restore labels, spec.eviction or spec.deleteProtection. If the store has lost them, set them again.")
+			}
 			return err
 		},
 	}

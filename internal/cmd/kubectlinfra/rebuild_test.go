@@ -163,7 +163,9 @@ func TestRebuildOutdatedDeployment(t *testing.T) {
 	d.Spec.Workloads[0].Replicas = nil
 	w.must(api.Create(ctx, d, metav1.CreateOptions{}))
 	w.awaitDeployment("web", "LedgerAhead", 3)
-	w.run(t, "rebuild", "web")
+	if r := w.do(ctx, "rebuild", "web"); r.code != 0 || !strings.Contains(r.err, "spec.deleteProtection") {
+		t.Fatalf("rebuild: %+v, want success and the fields that it does not restore", r)
+	}
 	w.awaitDeployment("web", "", 3)
 
 	for args, want := range map[string]string{"": "either", "other": "--provider and --tenant", "web --provider qemu": "exists with provider"} {

@@ -67,6 +67,9 @@ func newRecoveryKey(f *factory, s Streams) *cobra.Command {
 			if err == nil {
 				_, err = fmt.Fprintf(s.Out, "recovery keys imported: %d new, %d already known\n", response.Added, len(keys)-response.Added)
 			}
+			if err == nil && response.Added > 0 {
+				fmt.Fprintln(s.withCommandName(s.Err), "New guests use this installation's own key. To save all keys, run: (umask 077; kubectl infra recovery-key export > all-recovery.key)")
+			}
 			return err
 		},
 	})
