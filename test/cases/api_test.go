@@ -60,8 +60,8 @@ func TestDiscovery(t *testing.T) {
 			t.Errorf("%s: verbs %v, want %s", name, r.Verbs, want)
 		}
 	}
-	if len(got) != 23 {
-		t.Errorf("got %d resources, want 23: %v", len(got), got)
+	if len(got) != 26 {
+		t.Errorf("got %d resources, want 26: %v", len(got), got)
 	}
 	aggregated := e.do(t, "GET", "/apis", "", "Accept: application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList")
 	if !strings.Contains(aggregated.contentType, "as=APIGroupDiscoveryList") || !strings.Contains(string(aggregated.body), `"atprotorepos"`) {
