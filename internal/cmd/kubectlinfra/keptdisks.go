@@ -39,7 +39,7 @@ func newKeptDisks(f *factory, s Streams) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&name, "delete", "", "Permanently delete the disk with this name. Its tenant is not told.")
+	cmd.Flags().StringVar(&name, "delete", "", "Permanently delete the disk with this name. Its tenant gets no notice.")
 	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "How long to wait until the disk is deleted.")
 	return cmd
 }

@@ -36,7 +36,9 @@ func correctKeptUntil(o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeploy
 		return Decision{RequeueAt: ended.Add(listedWithin)}
 	case promised && missing:
 		until = now
-	case !promised && listed != nil && listed.KeptUntil.After(now):
+	case listed == nil || listed.KeptAt.Sub(ended) > listedWithin: // After an undelete, a later receipt promises the disk.
+		return Decision{}
+	case !promised && listed.KeptUntil.After(now):
 		until = listed.KeptUntil.Time
 	default:
 		return Decision{}

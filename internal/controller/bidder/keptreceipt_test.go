@@ -56,4 +56,7 @@ func TestReceiptFollowsTheKeptDisk(t *testing.T) {
 	require.Equal(t, promised, keptUntilWith(disk))
 	in.guests["offer"] = []*v1alpha1.ManagedDeployment{{Spec: v1alpha1.ManagedDeploymentSpec{KeptDisk: "disk"}}}
 	require.Equal(t, promised, keptUntilWith(), "the disk was undeleted")
+	in.clock.SetTime(promised.Add(time.Hour))
+	disk.KeptAt, disk.KeptUntil = metav1.NewTime(promised), metav1.NewTime(promised.Add(24*time.Hour))
+	require.Equal(t, promised, keptUntilWith(disk), "the undeleted guest has ended too")
 }
