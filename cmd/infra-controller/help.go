@@ -9,7 +9,7 @@ var sections = []flagsections.Section{
 	{Name: "Connection", Patterns: []string{"*kubeconfig", "kube-api-*"}},
 	{Name: "Market", Patterns: []string{"market-events", "disable-public-jetstream", "plc-url", "allow-private-pds"}},
 	{Name: "Requester", Patterns: []string{"bidders", "max-price", "secrets-namespace", "allow-private-guests"}},
-	{Name: "Backup", Patterns: []string{"backup-*", "allow-private-backup-storage"}},
+	{Name: "Backup", Patterns: []string{"backup-*", "workspace-max-backup-bytes", "allow-private-backup-storage"}},
 	{Name: "Gateway", Patterns: []string{"gateway-*"}},
 	{Name: "Notification", Patterns: []string{"notify-*"}},
 	{Name: "Hosting", Patterns: []string{"guest-agent", "host-name"}},
