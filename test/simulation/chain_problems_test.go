@@ -28,8 +28,8 @@ import (
 type lossFacts struct {
 	// rowsLost is true once a successor has taken over without some of this guest's rows.
 	rowsLost bool
-	// forgotten is true if a store was replaced after it had recorded the loss.
-	forgotten bool
+	// lossForgotten is true if a store was replaced after it had recorded the loss.
+	lossForgotten bool
 	// These fields describe the last status write for the guest's data.
 	managedBy types.UID
 	managedIn int
@@ -101,7 +101,7 @@ func (s *site) servingGuest(v *view, name string) *disk {
 func (s *site) forgetLosses() {
 	if v := s.views[dataInfra]; v != nil {
 		for _, g := range s.disks {
-			g.forgotten = g.forgotten || slices.ContainsFunc(v.Status.Losses, func(l v1alpha1.GuestLoss) bool { return l.Award == g.award })
+			g.lossForgotten = g.lossForgotten || slices.ContainsFunc(v.Status.Losses, func(l v1alpha1.GuestLoss) bool { return l.Award == g.award })
 		}
 	}
 }
@@ -110,7 +110,7 @@ func (s *site) forgetLosses() {
 func (s *site) remembers(g *disk) bool {
 	v := s.views[dataInfra]
 	sameObject := v != nil && v.UID == g.managedBy && s.incarnation == g.managedIn
-	return sameObject && !g.forgotten && s.now.Sub(g.managedAt) < 6*day
+	return sameObject && !g.lossForgotten && s.now.Sub(g.managedAt) < 6*day
 }
 
 func TestGuestThatEndedWithoutAReceiptHasAProblem(t *testing.T) {
