@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -64,6 +65,7 @@ func newWorkstation(t *testing.T) *workstation {
 	}
 	return &workstation{home: home, config: filepath.Join(home, ".ssh", "config"), env: []string{
 		"HOME=" + home, "TMPDIR=" + home, "PATH=" + bin + ":" + os.Getenv("PATH"), "SHELL=/bin/sh", "LC_ALL=C.UTF-8", "GIT_CONFIG_NOSYSTEM=1",
+		testbinary.CoverageVariable(),
 	}}
 }
 

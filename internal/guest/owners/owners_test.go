@@ -16,7 +16,7 @@ import (
 func TestMain(m *testing.M) {
 	if len(os.Args) == 2 && os.Args[0] == "infra-guest" && os.Args[1] == "recreate" {
 		recreate()
-		return
+		testguest.Exit(0)
 	}
 	testguest.RunAgent()
 	os.Exit(m.Run())

@@ -15,9 +15,9 @@ import (
 // coverageDir is where an agent saves its coverage, because it cannot write to the host's directory.
 const coverageDir = "/var/lib/infra-guest/state/coverage"
 
-// exit ends infra-guest. Unless saveCoverage waits for the process, it skips the hook that saves the
+// Exit ends a process in a guest. Unless saveCoverage waits for the process, it skips the hook that saves the
 // coverage, because that hook would add a warning to the output.
-func exit(code int) {
+func Exit(code int) {
 	if testing.CoverMode() != "" {
 		if _, err := os.Stat(coverageDir); err != nil || os.Setenv("GOCOVERDIR", coverageDir) != nil {
 			syscall.Exit(code)

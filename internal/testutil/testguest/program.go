@@ -20,7 +20,7 @@ var names = []string{"infra-guest", "poweroff", "halt", "shutdown", "reboot", "s
 // Otherwise it does nothing.
 func RunAgent() {
 	if slices.Contains(names, filepath.Base(os.Args[0])) {
-		exit(command.Run(os.Args, os.Stdin, os.Stdout, os.Stderr))
+		Exit(command.Run(os.Args, os.Stdin, os.Stdout, os.Stderr))
 	}
 }
 
