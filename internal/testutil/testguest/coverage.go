@@ -32,6 +32,7 @@ func (g *Guest) saveCoverage(t testing.TB) {
 	if testbinary.CoverageDir() == "" || g.ended == nil || os.Mkdir(dir, 0o755) != nil {
 		return
 	}
+	require.NoError(t, os.Chmod(dir, 0o777)) // The guest's root can be another user of the host.
 	testbinary.SaveCoverage(g.cmd.Process, func() { <-g.ended })
 	counters, _ := filepath.Glob(filepath.Join(dir, "covcounters.*")) // the pattern is valid
 	for _, file := range counters {
