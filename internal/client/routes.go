@@ -148,6 +148,8 @@ func (d *Deployment) CheckGateway() error {
 	switch {
 	case d.inKCPWorkspace():
 		return errors.New(noWorkspaceRoutes)
+	case d.Status.GatewayURL == "" && d.Status.ObservedGeneration == 0:
+		return errors.New("no controller has reconciled the deployment yet, so its gateway is unknown: check that the controllers run, and try again")
 	case d.Status.GatewayURL == "":
 		return errors.New(NoGateway)
 	}

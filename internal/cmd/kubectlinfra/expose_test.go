@@ -111,6 +111,8 @@ func testRouteAccess(t *testing.T, p plugin) {
 }
 
 func testRouteProblems(t *testing.T, p plugin) {
+	p.create(t, "unseen", contracts("front")...)
+	p.refuses(t, "no controller has reconciled", "expose unseen 80")
 	p.behindGateway(t, "broken", "", "front", "back")
 	p.refuses(t, "several contracts", "expose broken 80")
 	p.refuses(t, "runs no gateway", "expose broken front 80")
@@ -202,9 +204,9 @@ func TestExposedPageOpens(t *testing.T) {
 	t.Cleanup(page.Close)
 	_, port, _ := net.SplitHostPort(page.Listener.Addr().String())
 	p.create(t, "web", v1alpha1.Contract{Name: "front", State: v1alpha1.ContractRequested, Replace: v1alpha1.ReplaceOnChange})
-	link := strings.TrimSpace(p.run(t, "expose", "web", port))
 	p.run(t, "wait", "web", "--for=contract/front=Deployed")
 	before := p.get(t, "web").Status.Requests
+	link := strings.TrimSpace(p.run(t, "expose", "web", port))
 
 	jar, err := cookiejar.New(nil)
 	require.NoError(t, err)
