@@ -57,3 +57,25 @@ func TestFailedDeliveryIsNotGreen(t *testing.T) {
 	w.settle()
 	require.Equal(t, v1alpha1.ReasonConnectionFailed, w.condition(v1alpha1.ConditionReady).Reason)
 }
+
+func TestOnlyAGuestOnAListedHostMayConnect(t *testing.T) {
+	const host, other = "did:web:host.example", "did:web:other.example"
+	w := servingWorld(t)
+	guest := w.guests[0]
+	guest.Status.Winner, guest.Annotations[v1alpha1.AnnotationConnected] = host, "true"
+	w.d.Spec.Connections = []v1alpha1.Connection{{From: "front", To: "db", Port: 1}}
+	for _, c := range []struct {
+		installation, listed, denied []string
+		want                         bool
+	}{
+		{installation: []string{host}, want: true},
+		{listed: []string{host}, want: true},
+		{installation: []string{"vouched"}},
+		{installation: []string{host}, listed: []string{other}},
+		{installation: []string{host}, denied: []string{host}},
+	} {
+		w.contract().BidderDIDs, w.contract().DenyBidderDIDs = c.listed, c.denied
+		w.d.Spec.Approvals = []v1alpha1.ContractApproval{{Contract: "front", Recipient: w.contract().Recipient()}}
+		require.Equal(t, c.want, w.d.MayConnect(guest, c.installation), "%+v", c)
+	}
+}

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -148,6 +149,17 @@ func TestPruningKeepsIntactDuplicate(t *testing.T) {
 		require.NoError(t, f.open().Prune(t.Context(), oneDay))
 		requireFiles(t, f.open(), s, content)
 	}
+
+	packs := base.names(dataDir)
+	trees, _ := base.packOf(format.TreeBlob, s.Tree)
+	base.memory.SetFault(func(op teststorage.Op, name string) error {
+		if op == teststorage.OpLoad && slices.Contains(packs, name) && name != trees {
+			return storage.ErrUnavailable
+		}
+		return nil
+	})
+	require.ErrorIs(t, base.open().Prune(t.Context(), oneDay), storage.ErrUnavailable)
+	require.ElementsMatch(t, packs, base.names(dataDir), "an outage has prevented the verification")
 }
 
 // Pruning finds a corrupt chunk while it rewrites a pack. It must report the damage, and keep the pack's other chunks.

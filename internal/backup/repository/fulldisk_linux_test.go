@@ -2,7 +2,6 @@ package repository
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -15,20 +14,15 @@ import (
 )
 
 // A file does not fit on a small disk, and another program then takes the last byte. Pruning must make space for the next
-// backup, also the second time. The test runs itself in a namespace, in which it can mount the disk.
+// backup, also the second time.
 func TestPruningRecoversFromFullDisk(t *testing.T) {
 	t.Parallel()
-	const diskSize = 24 << 20
-	dir := os.Getenv("TEST_SMALL_DISK")
-	if dir == "" {
-		testneed.UserNamespaces(t)
-		cmd := exec.CommandContext(t.Context(), "unshare", "--map-root-user", "--mount", os.Args[0], "-test.run="+t.Name())
-		cmd.Env = append(os.Environ(), "TEST_SMALL_DISK="+t.TempDir())
-		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%s", out)
-		return
-	}
-	require.NoError(t, syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=24m"))
+	testneed.SmallDisk(t, diskSize, pruneFullDisk)
+}
+
+const diskSize = 24 << 20
+
+func pruneFullDisk(t *testing.T, dir string) {
 	r, err := Init(t.Context(), storage.Sub(storage.NewDirectory(dir), "db"), []string{password}, newFixture(t).options())
 	require.NoError(t, err)
 	for round := range byte(2) {

@@ -221,7 +221,12 @@ func TestFenceSuspendsConnectionsAcrossARestart(t *testing.T) {
 	fence, err := session.Fence(t.Context(), []string{"/srv"})
 	require.NoError(t, err)
 	requireReset(t, conn)
-	deliver(t, g, table)
+	resume := table
+	resume.Resume = true
+	_, err = g.Dial(t).Update(t.Context(), guest.Update{Revision: deliver(t, g, table).Revision, Table: &resume})
+	require.ErrorIs(t, err, client.ErrRefused)
+	_, err = logIn(t, g, guest.PeerUser, key)
+	require.ErrorIs(t, err, client.ErrLogin, "a fenced guest has resumed its connections")
 	after, err := session.FenceState(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, fence, after, "a delivery keeps the fence")
@@ -230,9 +235,19 @@ func TestFenceSuspendsConnectionsAcrossARestart(t *testing.T) {
 	g.Start(t)
 	_, err = logIn(t, g, guest.PeerUser, key)
 	require.ErrorIs(t, err, client.ErrLogin)
-	table.Resume = true
-	deliver(t, g, table)
+	deliver(t, g, resume)
 	_, err = logIn(t, g, guest.PeerUser, key)
 	require.NoError(t, err)
 	require.NoError(t, ping(dial(t, address)))
+}
+
+func TestConnectionToAClosedPortIsEventuallyReset(t *testing.T) {
+	t.Parallel()
+	const closed = 1
+	web, db, local := testguest.Start(t, nil), testguest.Start(t, nil), echo(t)
+	table := leadingTo(t, db, local)
+	table.Targets[0].Ports[0].Remote = closed
+	deliver(t, db, granting(web.HostKey(t), closed))
+	deliver(t, web, table)
+	requireReset(t, dial(t, addressIn(t, web, local)))
 }
