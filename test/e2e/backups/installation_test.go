@@ -5,8 +5,6 @@ package backups
 import (
 	"fmt"
 	"net"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,7 +14,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testinstallation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
-	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 // An installation consists of the processes and the store of one account.

@@ -7,18 +7,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
-	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testinstallation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
-	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
