@@ -115,7 +115,8 @@ func (u *undeletion) awaitGuest(ctx context.Context, name string) error {
 			return false, err
 		case cc.Status.Phase.Finished():
 			// If the contract stayed Requested, its replace policy would rent a new guest.
-			return false, errors.Join(errors.New(cc.Status.Message), u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractStaged}))
+			failure := fmt.Errorf("%s; %s stays Staged, and any backups are listed by: kubectl infra backups %[2]s", cc.Status.Message, u.Target.Arg()+"/"+u.Contract)
+			return false, errors.Join(failure, u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractStaged}))
 		case cc.Status.Phase != v1alpha1.ComputeHeld:
 			return false, nil
 		}

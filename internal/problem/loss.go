@@ -42,7 +42,7 @@ func (w *Workspace) ofLosses(d *client.Deployment, shadowed bool, now time.Time)
 			p.Message += "; the host does not have the disk anymore"
 			p.Remedy, p.Command = "Check the service's data, and dismiss this problem", p.command("status NAME --dismiss")
 		default:
-			p.Message += "; the host keeps the disk until " + timeText(*loss.KeptUntil)
+			p.Message += "; the host promised to keep the disk until " + timeText(*loss.KeptUntil)
 			p.Deadline = loss.KeptUntil.Time
 			p.Remedy, p.Command = "Bring the guest back", append(p.command("undelete NAME --award"), loss.Award)
 			if getsAnotherGuest(d, loss) {

@@ -139,7 +139,7 @@ func updateRules(condition string) []rule {
 
 const deliveryRemedy = "Check the URL and its receiver. The delivery is retried within five minutes"
 
-const loginRemedy = "Log in again with `infra-apiserver standalone login`, or in a cluster with `kubectl infra login`"
+const loginRemedy = "Log in again with `infra-apiserver standalone login`, or in a cluster, correct the account's Secret in the credentials namespace or run `kubectl infra login`"
 
 // harmlessDataReasons includes FinalBackupFailed, because status.losses covers it.
 var harmlessDataReasons = []string{

@@ -50,7 +50,7 @@ func (f *factory) printHostedDisks(ctx context.Context, c *client.Client, s Stre
 		return err
 	}
 	if len(disks) == 0 {
-		fmt.Fprintln(s.Err, "No kept disks found.")
+		fmt.Fprintln(s.Err, "No offer lists a kept disk.")
 		return nil
 	}
 	tenants := make([]string, len(disks))

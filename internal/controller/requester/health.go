@@ -92,8 +92,11 @@ func (d *decider) reportHealth() {
 		return
 	}
 	action := "request"
-	if d.status.Receipt != nil || d.a.ClosedAt != nil || compute.ReleaseRequested(d.Contract) {
+	switch {
+	case d.a.ClosedAt != nil || compute.ReleaseRequested(d.Contract):
 		action = "release"
+	case d.status.Receipt != nil:
+		action = "send changes to the host of"
 	}
 	d.setCondition(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, reason, fmt.Sprintf("cannot %s the guest while AtprotoRepo %q %s", action, d.a.Repo, why))
 	if d.WriteErr != nil && d.a.Bid == nil && d.a.ClosedAt == nil {

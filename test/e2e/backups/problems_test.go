@@ -22,7 +22,7 @@ func TestOwnerLearnsThatTheHostEndedAGuest(t *testing.T) {
 	o.Shell("kubectl infra create web && kubectl infra ssh web -- 'echo precious >/root/file'")
 	h.Run(t, "infra", "host", "evict", "--tenant", h.tenant, "--after=0", "--yes")
 
-	remedy := o.learns("the host keeps the disk", "web: GuestLost", 24*time.Hour)
+	remedy := o.learns("the host promised to keep the disk", "web: GuestLost", 24*time.Hour)
 	o.fromService.Await(t, remedy)
 	require.Contains(t, o.Shell("! infra-apiserver standalone status --config=standalone.yaml"), "Problem: web: GuestLost")
 	o.Shell(remedy)
@@ -83,7 +83,7 @@ func TestOwnerLearnsWhatAFailoverLost(t *testing.T) {
 	require.NotContains(t, o.notes("web"), "acknowledged")
 	first.Run(t, "infra", "host", "drain", "--cancel")
 
-	o.Shell(o.learns("are missing; the host keeps the disk", "web: GuestLost", 24*time.Hour))
+	o.Shell(o.learns("are missing; the host promised to keep the disk", "web: GuestLost", 24*time.Hour))
 	require.Contains(t, o.Shell("kubectl infra ssh web-front-old -- cat /srv/notes/log"), "acknowledged")
 	o.Shell(o.awaitStatus(1, "--dismiss")[0].CommandLine("kubectl infra", ""))
 	o.learnsOfTheEnd()

@@ -2,6 +2,9 @@
 package computeoffer
 
 import (
+	"context"
+	"fmt"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -42,10 +45,21 @@ func Kind() registry.Kind {
 		ValidateStatusUpdate: func(o, old runtime.Object) field.ErrorList {
 			return validation.ValidateComputeOfferStatusUpdate(offer(o), offer(old))
 		},
-		Warnings:   overwrittenEdit,
-		Finalizers: []string{hosting.FinalizerGuests},
-		Columns:    columns,
+		Warnings:    overwrittenEdit,
+		EndedGuests: hiddenDisks,
+		Finalizers:  []string{hosting.FinalizerGuests},
+		Columns:     columns,
 	}
 }
 
 func offer(o runtime.Object) *hosting.ComputeOffer { return o.(*hosting.ComputeOffer) }
+
+// hiddenDisks warns that an offer's kept disks outlive it.
+func hiddenDisks(_ context.Context, change registry.Change) []string {
+	o := offer(change.Old)
+	if change.New != nil || o.Status.KeptDisks == nil || len(o.Status.KeptDisks.Items) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the kept disks of %s (%d) stay until they expire, but they can be listed and undeleted only while an offer uses the provider %s",
+		o.Name, len(o.Status.KeptDisks.Items), o.Spec.Provider)}
+}
