@@ -129,7 +129,7 @@ func TestUpgradeReplacesOnlyTheDefaultImage(t *testing.T) {
 }
 
 func TestAnExistingDataDirKeepsItsInvisibleCharacter(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "data\u00a0")
+	dir := filepath.Join(t.TempDir(), "data") + "\u00a0"
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	c, err := parseConfig([]byte(strings.Replace(validConfig, "/var/lib/infra-apiserver", dir, 1)))
 	require.NoError(t, err)

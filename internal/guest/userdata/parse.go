@@ -47,15 +47,6 @@ func Parse(data []byte) (*Plan, error) {
 	return new(parser).parseForGuest(data)
 }
 
-// parseForGuest is like parse, but also lists the ignored input in Plan.Unsupported.
-func (p *parser) parseForGuest(data []byte) (*Plan, error) {
-	plan, err := p.parse(data)
-	for _, what := range p.ignored {
-		p.unsupported("%s", what)
-	}
-	return plan, err
-}
-
 func sortScripts(scripts []Script) {
 	slices.SortStableFunc(scripts, func(a, b Script) int { return strings.Compare(a.Name, b.Name) })
 }
@@ -108,6 +99,15 @@ func (p *parser) parse(data []byte) (*Plan, error) {
 	}
 	sortScripts(p.plan.Scripts)
 	return &p.plan, nil
+}
+
+// parseForGuest is like parse, but also lists the ignored input in Plan.Unsupported.
+func (p *parser) parseForGuest(data []byte) (*Plan, error) {
+	plan, err := p.parse(data)
+	for _, what := range p.ignored {
+		p.unsupported("%s", what)
+	}
+	return plan, err
 }
 
 // part reads one part of the user data. If the MIME type is empty or generic, the format is

@@ -22,7 +22,7 @@ func TestEndingAGuestOnAFullVolume(t *testing.T) {
 		p := w.provider(stopping)
 		defer w.close(p)
 		data := func(name string) string {
-			return filepath.Join(dir, "deployments/default", name, "guests", name+"-main-0", "data")
+			return filepath.Join(dir, "deployments", "default", name, "guests", name+"-main-0", "data")
 		}
 		for _, name := range []string{"first", "second", "bystander"} {
 			require.NoError(t, apply(t, p, named(name), 1))

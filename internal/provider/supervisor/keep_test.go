@@ -127,7 +127,7 @@ func TestTheTenantThatFillsTheVolumeLosesItsKeptDisksFirst(t *testing.T) {
 	w.keep(p, other, 2<<20)
 	w.keep(p, named("own"), 0)
 	require.NoError(t, apply(t, p, deployment(), 1))
-	require.NoError(t, os.WriteFile(filepath.Join(w.dir, "deployments/default/web/guests/web-main-0/data"), make([]byte, 4<<20), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(w.dir, "deployments", "default", "web", "guests", "web-main-0", "data"), make([]byte, 4<<20), 0o600))
 	_, err := p.evict(t.Context(), 1)
 	require.NoError(t, err)
 	require.Equal(t, []string{"other"}, w.files("kept/default"))
