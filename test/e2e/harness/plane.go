@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
@@ -258,7 +260,8 @@ func (p *Plane) Stop() error {
 		p.Balancer.close()
 	}
 	p.mu.Lock()
-	for _, proc := range p.started {
+	for _, proc := range slices.Backward(p.started) {
+		testbinary.SaveCoverage(proc.cmd.Process, func() { <-proc.done })
 		proc.kill()
 	}
 	p.mu.Unlock()
