@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -69,7 +71,7 @@ func (a *Agreement) approval() v1alpha1.ContractApproval {
 }
 
 // Agree approves a contract's SSH keys, and the recipients of its Secret, backups and connections. It fails if the
-// deployment has changed since the Agreement was read.
+// deployment's spec has changed since the Agreement was read.
 func (c *Client) Agree(ctx context.Context, a *Agreement) error {
 	spec := map[string]any{"approvals": []v1alpha1.ContractApproval{a.approval()}}
 	if a.Secret != nil {
@@ -78,9 +80,19 @@ func (c *Client) Agree(ctx context.Context, a *Agreement) error {
 	if a.Backup != nil {
 		spec["backups"] = []map[string]string{{"contract": a.Contract, "recipient": a.Declared.BackupRecipient()}}
 	}
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]string{"resourceVersion": a.Deployment.Meta.ResourceVersion}, "spec": spec})
-	if err == nil {
-		_, err = c.Patch(ctx, a.Deployment.Target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
-	}
-	return err
+	shown := a.Deployment
+	return retry.RetryOnConflict(conflicts, func() error {
+		d, err := c.Deployment(ctx, shown.Target)
+		if err != nil {
+			return err
+		}
+		if d.Meta.UID != shown.Meta.UID || !equality.Semantic.DeepEqual(d.Spec, shown.Spec) {
+			return fmt.Errorf("nothing was approved, because %s has just changed: review it again", d.Describe())
+		}
+		patch, err := json.Marshal(map[string]any{"metadata": map[string]string{"resourceVersion": d.Meta.ResourceVersion}, "spec": spec})
+		if err == nil {
+			_, err = c.Patch(ctx, d.Target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+		}
+		return err
+	})
 }

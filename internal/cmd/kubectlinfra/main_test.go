@@ -137,6 +137,7 @@ func TestPlugin(t *testing.T) {
 		"request, stage, release":    testStateCommands,
 		"request after the end":      testRequestOfAnEndedContract,
 		"a conflict is retried":      testConflictRetry,
+		"agree after a conflict":     testAgreeAfterAConflict,
 		"confirmation":               testConfirmation,
 		"dry run and output":         testDryRunAndOutput,
 		"refusals":                   testRefusals,
