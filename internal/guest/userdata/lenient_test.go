@@ -130,3 +130,15 @@ func TestAGuestWithoutCloudInitRunsTheRest(t *testing.T) {
 		require.Len(t, Check([]byte(text), false), 1, "the server warns about %q", text)
 	}
 }
+
+func TestCheckWarnsAboutATruncatedMessage(t *testing.T) {
+	t.Parallel()
+	whole := message("text/plain", "#!/bin/sh\nrm -r /srv/cache")
+	truncated, _, _ := strings.Cut(whole, "cache")
+	for _, hasCloudInit := range []bool{false, true} {
+		require.Empty(t, Check([]byte(whole), hasCloudInit))
+		warnings := Check([]byte(truncated), hasCloudInit)
+		require.Len(t, warnings, 1)
+		require.Contains(t, warnings[0], "no closing boundary")
+	}
+}

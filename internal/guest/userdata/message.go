@@ -53,6 +53,10 @@ func (p *parser) message(text []byte) error {
 	if err != nil {
 		return unusable("its MIME headers cannot be parsed: check that an empty line follows them") // err quotes the line
 	}
+	_, parameters, _ := mime.ParseMediaType(m.Header.Get("Content-Type"))
+	if boundary := parameters["boundary"]; boundary != "" && !bytes.Contains(text, []byte("--"+boundary+"--")) {
+		p.advise("its MIME message has no closing boundary: check that it is complete, because the guest runs a truncated part too")
+	}
 	return p.body(textproto.MIMEHeader(m.Header), m.Body)
 }
 
