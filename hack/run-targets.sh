@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs make targets in order, then prints the result and duration of each.
+# Runs make targets in order, then prints the failed tests, and the result and duration of each target.
 #
 #   hack/run-targets.sh [--resume] TARGET...
 #
@@ -56,7 +56,7 @@ run() {
   if grep -q ' ok ' "$history"; then
     return
   fi
-  attempt "$1" 3>"$work/$1.txt" 2>&1 | tee -a "$results/$1.log"
+  attempt "$1" 3>"$work/$1.txt" 2>&1 | tee -a "$results/$1.log" "$work/$1.out"
   cat "$work/$1.txt" >>"$work/summary"
   if $resume && is_whole_commit; then
     cat "$work/$1.txt" >>"$history"
@@ -74,6 +74,11 @@ wait
 
 find "$work" -name '+*.log' -exec cat {} +
 echo
+# The servers' logs bury a failure, so repeat the first lines of each.
+find "$work" -name '*.out' -exec awk '
+  /^ *--- FAIL|^panic: / { left = 12; print; next }
+  /^[ \t]/ && left-- > 0 { print substr($0, 1, 300); next }
+  { left = 0 }' {} +
 cat "$work/summary"
 printf '%-31s %5d s\n' total "$SECONDS"
 [ ! -e "$work/failed" ]
