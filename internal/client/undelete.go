@@ -142,7 +142,14 @@ func (u *undeletion) run(ctx context.Context) error {
 	if err := u.chooseKind(ctx); err != nil {
 		return err
 	}
-	d, disk, err := u.findDisk(ctx)
+	d, err := u.settled(ctx)
+	if err != nil {
+		return err
+	}
+	if name := u.interrupted(ctx, d); name != "" {
+		return u.finish(ctx, name)
+	}
+	disk, err := u.findDisk(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -196,9 +203,12 @@ func (u *undeletion) bind(ctx context.Context, d *Deployment, disk *KeptDisk) er
 	return u.finish(ctx, response.ComputeContract)
 }
 
-// interrupted returns the award of a guest that an earlier command has undeleted without requesting
-// its contract. The list of kept disks no longer contains that award.
+// interrupted returns the ComputeContract of a guest that an earlier command has undeleted without
+// requesting its contract. The list of kept disks cannot tell, because the new award may be unpublished.
 func (u *undeletion) interrupted(ctx context.Context, d *Deployment) string {
+	if d == nil || u.Award != "" {
+		return ""
+	}
 	list, err := u.client.API.ComputeContracts().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return "" // The search for the disk reports an outage.
@@ -210,7 +220,7 @@ func (u *undeletion) interrupted(ctx context.Context, d *Deployment) string {
 		undeleted := compute.AttemptOpen(cc) && cc.Status.Attempt.Undelete != nil && !cc.Spec.Release
 		if waits && undeleted && metav1.IsControlledBy(cc, d.Meta) {
 			u.Contract = c.Name
-			return recovery.KeyOf(cc.Status.Attempt)
+			return cc.Name
 		}
 	}
 	return ""
@@ -253,17 +263,10 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 	return nil
 }
 
-// findDisk returns the deployment and the single disk that the options select. The deployment is
-// nil if it does not exist.
-func (u *undeletion) findDisk(ctx context.Context) (d *Deployment, disk *KeptDisk, err error) {
-	if d, err = u.settled(ctx); err != nil {
-		return nil, nil, err
-	}
-	if d != nil && u.Award == "" {
-		u.Award = u.interrupted(ctx, d)
-	}
+// findDisk returns the single disk that the options select. The deployment is nil if it does not exist.
+func (u *undeletion) findDisk(ctx context.Context, d *Deployment) (disk *KeptDisk, err error) {
 	if err := u.settleOwner(ctx); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	var matches, private []KeptDisk
 	err = u.poll(ctx, "the host to confirm that the guest has ended", func(ctx context.Context) (bool, error) {
@@ -284,17 +287,17 @@ func (u *undeletion) findDisk(ctx context.Context) (d *Deployment, disk *KeptDis
 	what := strings.TrimSuffix(u.Target.Arg()+" "+u.Contract, " ")
 	switch {
 	case err != nil:
-		return nil, nil, err
+		return nil, err
 	case len(matches) == 1:
-		return d, &matches[0], nil
+		return &matches[0], nil
 	case len(matches) > 1:
-		return nil, nil, &AmbiguousDiskError{Disks: matches, Deployment: d, selection: what}
+		return nil, &AmbiguousDiskError{Disks: matches, Deployment: d, selection: what}
 	case u.Award != "":
-		return nil, nil, fmt.Errorf("--award %q is not the award of a guest: run `kubectl infra undelete` to list the kept disks", u.Award)
+		return nil, fmt.Errorf("--award %q is not the award of a guest: run `kubectl infra undelete` to list the kept disks", u.Award)
 	case d == nil && len(private) > 0:
-		return nil, nil, &AmbiguousDiskError{Disks: private, selection: what, nameless: true}
+		return nil, &AmbiguousDiskError{Disks: private, selection: what, nameless: true}
 	}
-	return nil, nil, fmt.Errorf("no kept disk matches %s: run `kubectl infra undelete` to list the kept disks, and choose one with --award", what)
+	return nil, fmt.Errorf("no kept disk matches %s: run `kubectl infra undelete` to list the kept disks, and choose one with --award", what)
 }
 
 // contractFor returns the name of the contract that gets the disk.

@@ -1,7 +1,10 @@
 package kubectlinfra
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"path"
 	"regexp"
 	"slices"
@@ -11,7 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -127,7 +133,8 @@ func TestUndeleteAfterRefusalsAndLostStores(t *testing.T) {
 	w.wantFile("hidden", "hidden")
 }
 
-// An earlier command has bound the disk, but was killed before it requested the contract.
+// An earlier command has bound the disk, but was killed before it requested the contract. The next
+// command must not rely on the new award, which the requester may not have published yet.
 func TestUndeleteContinuesAfterAnInterruption(t *testing.T) {
 	w := newHostWorld(t)
 	award := w.deployWithFile("db", true, nil)
@@ -135,8 +142,26 @@ func TestUndeleteContinuesAfterAnInterruption(t *testing.T) {
 	api := recovery.Client{API: w.Client.SocialwebV1alpha1().RESTClient()}
 	w.run(t, "wait", "db", "--for=contract/vm=Staged")
 	w.must(api.Undelete(t.Context(), "default", recovery.SubresourceUndelete, recovery.AdoptRequest{Award: award, Kind: "Infra", Name: "db", Contract: "vm"}))
-	w.run(t, "undelete", "db")
+	config := rest.CopyConfig(w.Config)
+	config.Wrap(func(rt http.RoundTripper) http.RoundTripper { return withoutRecords{rt} })
+	c, err := client.New(config)
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
+	defer cancel()
+	_, undeleted, err := c.Undelete(ctx, client.UndeleteOptions{Target: client.Target{Kind: client.Infras, Name: "db"}, Messages: io.Discard, Clock: clock.RealClock{}})
+	require.NoError(t, err)
+	require.Equal(t, []string{"vm"}, undeleted)
 	w.wantFile("db", "db")
+}
+
+// withoutRecords fails the requests that read an account's records.
+type withoutRecords struct{ http.RoundTripper }
+
+func (w withoutRecords) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.Contains(r.URL.Path, "/atprotorepos/") {
+		return nil, fmt.Errorf("unexpected request for %s", r.URL.Path)
+	}
+	return w.RoundTripper.RoundTrip(r)
 }
 
 func TestDisksThatAreNotKept(t *testing.T) {
