@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -78,10 +77,4 @@ func CheckTTL(ttl time.Duration) error {
 		return fmt.Errorf("%s: use 1m to 365d", units.FormatDuration(ttl))
 	}
 	return nil
-}
-
-// CheckUserData returns an error if every guest would reject the user data, even one with cloud-init.
-func CheckUserData(text string) error {
-	_, err := userdata.ParseForCloudInit([]byte(text))
-	return err
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -91,7 +92,7 @@ func (s *Server) parseForm(ctx context.Context, n *NewGuest) *form {
 	})
 	f.field("script", "user-data", n.Script, func(value string) (string, error) {
 		f.UserData = value + "\n"
-		if err := client.CheckUserData(f.UserData); err != nil {
+		if err := userdata.Validate([]byte(f.UserData)); err != nil {
 			return "", fmt.Errorf("the guest would reject this script: %w", err)
 		}
 		return "FILE", nil

@@ -52,6 +52,8 @@ func testForm(t *testing.T, p *page) {
 	require.Contains(t, f.Fields, "image")
 	f = p.fails(422, "nothing was created", "/api/guests", NewGuest{Name: "form", Script: "echo hello"})
 	require.Contains(t, f.Fields["script"], "neither #! nor #cloud-config")
+	f = p.fails(422, "nothing was created", "/api/guests", NewGuest{Name: "form", Script: "#cloud-config\n["})
+	require.Contains(t, f.Fields["script"], "line 2")
 	for _, n := range []NewGuest{{Data: "srv"}, {Data: "/a, /b"}, {Data: "/srv\n/srv/db"}, {Data: "/srv", Lifetime: "8h"}} {
 		n.Name, n.Checks = "form", "70000\n80"
 		f = p.fails(422, "nothing was created", "/api/guests", n)

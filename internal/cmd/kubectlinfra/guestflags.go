@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -82,7 +83,7 @@ func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (client.Gu
 	if guest.UserData, err = readScript("--user-data", o.userData, "a cloud-config or a script"); err != nil {
 		return guest, err
 	}
-	if err := client.CheckUserData(guest.UserData); err != nil {
+	if _, err := userdata.ParseForCloudInit([]byte(guest.UserData)); err != nil {
 		return guest, fmt.Errorf("--user-data %q: %w; no guest was requested, so correct the file and try again", o.userData, err)
 	}
 	if o.userData != "" && guest.UserData == "" {

@@ -14,6 +14,13 @@ const (
 	maxFindings = 5
 )
 
+// Validate returns an error if Check warns that the guest will reject the user data. Unlike
+// ParseForCloudInit, it does not leave a YAML syntax error for cloud-init to judge.
+func Validate(data []byte) error {
+	_, err := (&parser{cloudInit: true}).parse(data)
+	return err
+}
+
 // Check returns warnings about user data that a guest would reject or partly ignore. If
 // hasCloudInit is true, it omits the warnings that apply only to guests without cloud-init. The
 // warnings quote keys of the user data, but never values.
