@@ -177,6 +177,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/client
             - socialweb.computer/infra-apiserver/internal/console
             - socialweb.computer/infra-apiserver/internal/guest/client
+            - socialweb.computer/infra-apiserver/internal/guest/userdata
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
@@ -207,7 +208,6 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/guest/client
-            - socialweb.computer/infra-apiserver/internal/guest/userdata
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/util
@@ -223,6 +223,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/console
             - socialweb.computer/infra-apiserver/internal/gateway/proxy
             - socialweb.computer/infra-apiserver/internal/guest/client
+            - socialweb.computer/infra-apiserver/internal/guest/userdata
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
