@@ -29,6 +29,9 @@ import (
 //	   ComputeOffer that wrote the receipt. The contract then waits until a user stages it.
 //	L7 A guest's disk is lost, and the store is restored from a backup. If the backup predates the
 //	   first login to the guest, the contract makes another attempt.
+//	L8 A store is restored to a time before a replacement, and an operator releases the new guest as
+//	   an orphan while the old guest still runs. The award does not show which edit it served, so
+//	   the policy OnChange replaces the old guest again.
 
 // diskFacts tracks how faults have affected the evidence that a guest exists.
 type diskFacts struct {
@@ -124,7 +127,7 @@ func (c *chain) mayBeDeleted(g *disk) bool {
 		slices.ContainsFunc(c.purposes(g), func(r *userRequest) bool { return r.editedAway })
 }
 
-// mayRunAgain reports whether exception L2, L4, L5 or L7 permits a second guest for the same
+// mayRunAgain reports whether exception L2, L4, L5, L7 or L8 permits a second guest for the same
 // request.
 func (c *chain) mayRunAgain(earlier, next *disk) bool {
 	if earlier.exitLost && c.requests[next.userData].renews {
@@ -132,7 +135,17 @@ func (c *chain) mayRunAgain(earlier, next *disk) bool {
 	}
 	const uidLength = 36 // an award's key begins with the UID of its contract
 	retried := earlier.broken && earlier.award != "" && strings.HasPrefix(next.award, earlier.award[:uidLength])
-	return earlier.store != next.store && (earlier.awardLost || retried || isPrivate(c.requests[next.userData].deployment) && !earlier.runs())
+	r := c.requests[next.userData]
+	replacesAgain := r.renews && c.revoked[earlier.award] != 0 && c.predecessorRuns(r)
+	return earlier.store != next.store && (earlier.awardLost || retried || replacesAgain || isPrivate(r.deployment) && !earlier.runs())
+}
+
+// predecessorRuns reports whether a guest runs for an earlier request of the same contract.
+func (c *chain) predecessorRuns(r *userRequest) bool {
+	return slices.ContainsFunc(c.running(), func(g *disk) bool {
+		old := c.requests[g.userData]
+		return old != nil && old.deployment == r.deployment && old.contract == r.contract && old.sequence < r.sequence
+	})
 }
 
 func (c *chain) noteLostReceipts() {

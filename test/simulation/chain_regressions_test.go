@@ -104,6 +104,29 @@ func TestChainReplacementSurvivesEndOfOldGuestDuringHold(t *testing.T) {
 	}
 }
 
+func TestChainReplacementRestartsOnlyAfterItsOrphanIsReleased(t *testing.T) {
+	t.Parallel()
+	scenario(t, 3, func(c *chain, s *site) {
+		old := s.deploy("web", v1alpha1.ReplaceOnChange)
+		dump := s.backUp()
+		c.must(s.setState("web", "a", socialweb.ContractRequested))
+		c.until(func() bool { return len(c.disks) == 2 && c.disks[1].userData != "" })
+		orphan := c.disks[1]
+
+		s.restore(dump)
+		c.settle(afterRecovery)
+		s.expectState("web", v1alpha1.ContractPhaseDeployed, v1alpha1.ReasonUnknownGuest)
+		c.expect("guests created during the hold", len(c.disks), 2)
+		c.expect("both guests run during the hold", old.runs() && orphan.runs(), true)
+
+		c.must(s.releaseOrphan(orphan.award))
+		c.settle(afterRecovery)
+		s.expectState("web", v1alpha1.ContractPhaseDeployed, "")
+		c.expect("running guests", len(c.running()), 1)
+		c.expect("user data of the running guest", c.running()[0].userData, orphan.userData)
+	})
+}
+
 func TestChainRequestResumesWhenClaimReturns(t *testing.T) {
 	t.Parallel()
 	scenario(t, 1, func(c *chain, s *site) {
