@@ -130,17 +130,12 @@ func (e *env) request(b *testing.B, n int) {
 // fulfil moves every requested ComputeContract to Held, until ctx is canceled.
 func (e *env) fulfil(ctx context.Context) error {
 	contracts := e.client.SocialwebV1alpha1().ComputeContracts()
-	w, err := contracts.Watch(ctx, metav1.ListOptions{})
-	if err != nil {
-		return err
-	}
-	defer w.Stop()
 	next := map[v1alpha1.ComputeContractPhase]v1alpha1.ComputeContractPhase{
 		v1alpha1.ComputePending: v1alpha1.ComputeRequesting, v1alpha1.ComputeRequesting: v1alpha1.ComputeHeld,
 	}
 	var writes errgroup.Group
 	writes.SetLimit(16)
-	for event := range w.ResultChan() {
+	for event := range watchAll(ctx, contracts, &v1alpha1.ComputeContract{}) {
 		cc, ok := event.Object.(*v1alpha1.ComputeContract)
 		if !ok || event.Type == watch.Deleted {
 			continue
@@ -167,13 +162,8 @@ func (e *env) until(b *testing.B, size int, condition func(*v1alpha1.Infra) bool
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), 20*time.Minute)
 	defer cancel()
-	w, err := e.client.SocialwebV1alpha1().Infras().Watch(ctx, metav1.ListOptions{})
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer w.Stop()
 	matching := map[string]bool{}
-	for event := range w.ResultChan() {
+	for event := range watchAll(ctx, e.client.SocialwebV1alpha1().Infras(), &v1alpha1.Infra{}) {
 		o, ok := event.Object.(*v1alpha1.Infra)
 		if !ok {
 			b.Fatalf("watch event contains %v, want an Infra", event.Object)
@@ -185,7 +175,7 @@ func (e *env) until(b *testing.B, size int, condition func(*v1alpha1.Infra) bool
 			return
 		}
 	}
-	b.Fatalf("the watch ended when %d objects satisfied the condition, want %d", len(matching), size)
+	b.Fatalf("timed out when %d objects satisfied the condition, want %d", len(matching), size)
 }
 
 // spent returns three request counts:
