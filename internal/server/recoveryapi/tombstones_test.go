@@ -2,6 +2,7 @@ package recoveryapi
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -131,4 +132,27 @@ func TestQueriesStayInTheirWorkspace(t *testing.T) {
 	exchange(two, recovery.QueryExchange{ID: q.ID, Answer: &recovery.BackupAnswer{KeyIndex: 2}})
 	exchange(one, recovery.QueryExchange{ID: q.ID, Answer: &recovery.BackupAnswer{KeyIndex: 1}})
 	require.Equal(t, &recovery.BackupAnswer{KeyIndex: 1}, <-answers)
+}
+
+// The key and the value come from test/released/7fcff242. A server on that data would delete the
+// tombstone, because it has expired.
+func TestReleasedTombstoneOpens(t *testing.T) {
+	const (
+		key   = "/endedguests/default/gone/74221688-ec23-4574-877e-36233a6d5a5f"
+		award = "c34f333b-f8a6-4625-acb9-40791ef75210-1-tqsylz"
+		value = `{"manifest":{"kind":"Infra","apiVersion":"socialweb.computer/v1alpha1","metadata":{"name":"gone"},` +
+			`"spec":{"contracts":[{"name":"guest","state":"Requested","vmName":"gone","onPowerOff":"Stop"}],"private":true},"status":{}},` +
+			`"awards":{"guest":"` + award + `"},"deleted":true,` +
+			`"createdAt":"2026-12-29T10:32:24.236324825Z","expiresAt":"2026-12-31T10:32:24.236324825Z"}`
+	)
+	s, _ := newServer(t)
+	ctx := workspaces.With(t.Context(), workspaces.Default)
+	_, err := s.Secrets.Etcd.Put(ctx, s.Secrets.Prefix+key, value)
+	require.NoError(t, err)
+
+	found, err := s.findTombstone(ctx, recovery.AdoptRequest{Kind: "Infra", Name: "gone", Contract: "guest", Award: award})
+	require.NoError(t, err)
+	encoded, err := json.Marshal(found)
+	require.NoError(t, err)
+	require.JSONEq(t, value, string(encoded))
 }
