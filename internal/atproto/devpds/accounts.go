@@ -27,7 +27,7 @@ func (s *Server) repository(did string) *repository.Repository {
 }
 
 // createAccount creates an account with an empty repository.
-func (s *Server) createAccount(ctx context.Context, handle, email, password string) (*account, error) {
+func (s *Server) createAccount(ctx context.Context, handle, email string, password passwordHash) (*account, error) {
 	s.accountMu.Lock()
 	defer s.accountMu.Unlock()
 	if s.findAccount(handle) != nil {
@@ -43,10 +43,7 @@ func (s *Server) createAccount(ctx context.Context, handle, email, password stri
 	}
 	a := &account{
 		Handle: handle, Email: email, DID: newDID(pub.DIDKey(), handle),
-		CreatedAt: s.nextCreatedAt(), SigningKey: key.Bytes(),
-	}
-	if a.Password, err = hashPassword(password, s.rounds()); err != nil {
-		return nil, err
+		CreatedAt: s.nextCreatedAt(), SigningKey: key.Bytes(), Password: password,
 	}
 	s.mu.RLock()
 	clockID := uint(len(s.repos))
@@ -134,23 +131,19 @@ func (s *Server) updateAccountAndRevoke(ctx context.Context, did string, revoke 
 	})
 }
 
-func (s *Server) setPassword(did, password string) (*account, error) {
-	hash, err := hashPassword(password, s.rounds())
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) setPassword(did string, hash passwordHash) (*account, error) {
 	return s.updateAccount(context.Background(), did, func(a *account) ([]firehose.Message, error) {
 		a.Password = hash
 		return nil, nil
 	})
 }
 
-// rounds returns the number of PBKDF2 iterations for new password hashes.
+// rounds returns the number of PBKDF2 iterations for a password that a client has chosen.
 func (s *Server) rounds() int {
 	if s.config.Memory {
-		return roundsMemory
+		return roundsPlain
 	}
-	return roundsDisk
+	return roundsStretched
 }
 
 // tokensOf returns the IDs of an account's refresh tokens.

@@ -13,11 +13,11 @@ import (
 	"strings"
 )
 
-// These are the iteration counts for PBKDF2-HMAC-SHA-256. A hash that is never written to disk uses
-// one iteration, so that logins in tests are fast.
+// These are the iteration counts for PBKDF2-HMAC-SHA-256. Stretching protects only a password that
+// a person has chosen, and whose hash is all that the disk contains.
 const (
-	roundsDisk   = 100_000
-	roundsMemory = 1
+	roundsStretched = 100_000
+	roundsPlain     = 1
 )
 
 // passwordHash is a salted PBKDF2 hash.

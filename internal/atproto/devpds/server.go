@@ -183,14 +183,17 @@ func (s *Server) configure() error {
 				return err
 			}
 		}
+		hash, err := hashPassword(password, roundsPlain) // The password's file is beside the hash.
+		if err != nil {
+			return err
+		}
 		a := s.findAccount(want.Handle)
-		var err error
 		switch {
 		case a == nil:
 			email := strings.Replace(want.Handle, ".", "@example.", 1)
-			a, err = s.createAccount(context.Background(), want.Handle, email, password)
-		case !a.Password.matches(password):
-			a, err = s.setPassword(a.DID, password)
+			a, err = s.createAccount(context.Background(), want.Handle, email, hash)
+		case a.Password.Rounds != roundsPlain || !a.Password.matches(password):
+			a, err = s.setPassword(a.DID, hash)
 		}
 		if err != nil {
 			return fmt.Errorf("account %s: %w", want.Handle, err)

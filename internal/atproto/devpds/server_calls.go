@@ -50,7 +50,11 @@ func (s *Server) serveCreateAccount(r *request) (any, error) {
 	if s.login(email) != nil {
 		return nil, invalidRequest("Email already taken: %s", email)
 	}
-	a, err := s.createAccount(r.ctx, handle, email, password)
+	hash, err := hashPassword(password, s.rounds())
+	if err != nil {
+		return nil, err
+	}
+	a, err := s.createAccount(r.ctx, handle, email, hash)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +81,7 @@ func (s *Server) createAppPassword(r *request) (any, error) {
 	}
 	text := randomText(16)
 	password := strings.Join([]string{text[:4], text[4:8], text[8:12], text[12:]}, "-")
-	hash, err := hashPassword(password, s.rounds())
+	hash, err := hashPassword(password, roundsPlain)
 	if err != nil {
 		return nil, err
 	}
