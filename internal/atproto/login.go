@@ -2,11 +2,8 @@ package atproto
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"k8s.io/utils/clock"
@@ -73,11 +70,7 @@ func (c *Client) UsesMainPassword() bool {
 		return false
 	}
 	token, _ := auth.token()
-	_, rest, _ := strings.Cut(token, ".")
-	payload, _, _ := strings.Cut(rest, ".")
-	var claims struct{ Scope string }
-	data, err := base64.RawURLEncoding.DecodeString(payload)
-	return err == nil && json.Unmarshal(data, &claims) == nil && claims.Scope == "com.atproto.access"
+	return scopeOf(token) == scopeMainPassword
 }
 
 // anyDID is a placeholder for calls whose account is not known, such as a login.

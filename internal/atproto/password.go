@@ -156,7 +156,7 @@ func (a *PasswordAuth) adopt(ctx context.Context, s session) error {
 		a.holdOff(err)
 		return err
 	}
-	a.saved.save(ctx, s.RefreshJwt)
+	a.saved.save(ctx, s)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.generation++

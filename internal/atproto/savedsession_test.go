@@ -2,10 +2,15 @@ package atproto
 
 import (
 	"context"
+	"crypto/cipher"
+	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
 // memorySessions is an in-memory SessionStore. It is not safe for concurrent use.
@@ -54,4 +59,53 @@ func TestSavedSessionReplacesLogins(t *testing.T) {
 	store.err = errors.New("the store is unavailable")
 	require.NoError(t, put(start(pds, "pw")))
 	require.Equal(t, 4, pds.logins())
+}
+
+// savedIn returns the saved session that a new process would use.
+func savedIn(t *testing.T, store SessionStore, password string) *savedSession {
+	t.Helper()
+	auth, err := NewPasswordAuth(Config{PDS: "https://pds.example.com", DID: testDID}, Credentials{Password: password})
+	require.NoError(t, err)
+	auth.SaveIn(store, "default")
+	return auth.saved
+}
+
+func TestSessionSavedBy7fcff242Opens(t *testing.T) {
+	sealed, err := hex.DecodeString("89836a4fa25574ece27ff893119eaeaabf677d6718639ec62dcb9ae0ac96865494102d5e4bd9bcd05e")
+	require.NoError(t, err)
+	store := &memorySessions{values: map[string][]byte{"password-e7a8db4a92f5bf7c74443336bc03a40d": sealed}}
+	require.Equal(t, "refresh-token", savedIn(t, store, "abcd-efgh-ijkl-mnop").load(t.Context()))
+}
+
+func TestOnlyARandomPasswordIsNotStretched(t *testing.T) {
+	generated := testpds.StartDev(t, testpds.Options{}).Accounts[0].Password
+	for _, c := range []struct {
+		password, scope string
+		want            bool
+	}{
+		{"abcd-efgh-ijkl-mnop", "com.atproto.appPass", false},
+		{"abcd-efgh-ijkl-mnop", "com.atproto.appPassPrivileged", false},
+		{"abcd-efgh-ijkl-mnop", "com.atproto.access", true},
+		{"abcd-efgh-ijkl-mnop", "", true},
+		{generated, "com.atproto.access", false},
+	} {
+		store, stretched := &memorySessions{values: map[string][]byte{}}, 0
+		start := func() *savedSession {
+			s := savedIn(t, store, c.password)
+			derive := s.stretched
+			s.stretched = func() (cipher.AEAD, error) {
+				stretched++
+				return derive()
+			}
+			return s
+		}
+		require.Empty(t, start().load(t.Context()))
+		require.Zero(t, stretched, "an empty store requires no key")
+
+		access := "header." + base64.RawURLEncoding.EncodeToString([]byte(`{"scope":"`+c.scope+`"}`)) + ".signature"
+		start().save(t.Context(), session{AccessJwt: access, RefreshJwt: "refresh-token"})
+		require.Equal(t, c.want, stretched > 0, "stretched to save with %+v", c)
+		require.Equal(t, "refresh-token", start().load(t.Context()))
+		require.Equal(t, c.want, stretched > 0, "stretched to load with %+v", c)
+	}
 }

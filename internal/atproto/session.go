@@ -2,9 +2,31 @@ package atproto
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"io"
 	"net/http"
+	"strings"
 )
+
+// The scope of an access token shows which kind of password opened the session.
+const (
+	scopeMainPassword          = "com.atproto.access"
+	scopeAppPassword           = "com.atproto.appPass"
+	scopePrivilegedAppPassword = "com.atproto.appPassPrivileged"
+)
+
+// scopeOf returns the scope of an access token, or "" if the token does not reveal it.
+func scopeOf(token string) string {
+	_, rest, _ := strings.Cut(token, ".")
+	payload, _, _ := strings.Cut(rest, ".")
+	var claims struct{ Scope string }
+	data, err := base64.RawURLEncoding.DecodeString(payload)
+	if err != nil || json.Unmarshal(data, &claims) != nil {
+		return ""
+	}
+	return claims.Scope
+}
 
 // session is the response of createSession, refreshSession and getSession in com.atproto.server.
 type session struct {

@@ -73,7 +73,7 @@ func (t *tenants) data() string { return filepath.Join(t.dir, "data") }
 
 func (t *tenants) account(i int) testpds.Account { return t.pds.Accounts[i+1] }
 
-// prepare fills a workspace's account, and writes its credentials to the server's data directory.
+// prepare fills a workspace's account, and writes an app password for it to the server's data directory.
 func (t *tenants) prepare(ctx context.Context, i int) error {
 	a := t.account(i)
 	var session struct{ AccessJwt string }
@@ -90,13 +90,17 @@ func (t *tenants) prepare(ctx context.Context, i int) error {
 	if err := t.as(ctx, t.tokens[i], "com.atproto.repo.applyWrites", map[string]any{"repo": a.DID, "writes": writes}, nil); err != nil {
 		return err
 	}
+	var app struct{ Password string }
+	if err := t.as(ctx, t.tokens[i], "com.atproto.server.createAppPassword", map[string]string{"name": "infra"}, &app); err != nil {
+		return err
+	}
 	dir := filepath.Join(t.data(), "credentials", workspaceName(i), "repo")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	return errors.Join(
 		os.WriteFile(filepath.Join(dir, credentials.IdentifierKey), []byte(a.DID), 0o600),
-		os.WriteFile(filepath.Join(dir, credentials.PasswordKey), []byte(a.Password), 0o600))
+		os.WriteFile(filepath.Join(dir, credentials.PasswordKey), []byte(app.Password), 0o600))
 }
 
 func recordName(i int) string { return fmt.Sprintf("infra-%d", i) }

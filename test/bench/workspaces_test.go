@@ -69,8 +69,10 @@ func BenchmarkWorkspaces(b *testing.B) {
 	rows := t.footprintRows(b, fewSize, allSize, cpu, requests, max(opening, start.conns))
 	rows = append(rows,
 		row("Startup time until all workspaces are ready", start.ready, start.exports, "their exports, 8 at once", "—",
-			fmt.Sprintf("each repository is resynced at startup: head, export, views. It took %.1f s of CPU, %.1f ms for each. All lists were answered after %s; the peak was %d connections",
-				start.cpu, start.cpu*1000/float64(n), measure.Round(start.listed), start.conns)),
+			fmt.Sprintf("each repository is resynced at startup: head, export, views. It took %.1f s of CPU, %.1f ms for each. The peak was %d connections",
+				start.cpu, start.cpu*1000/float64(n), start.conns)),
+		row("Startup time until every workspace has answered a list", start.listed, start.ready, "until all are ready", "≤ 1.5",
+			"each workspace resumes the saved session of its app password; 8 lists at once"),
 		timesRow("Time from creating an AtprotoRepo to the first consistent list", many, few, "≤ 1.5", "identity, session, swap probe, export, one transaction per object"))
 	for i, what := range timed {
 		rows = append(rows, timesRow(what.name, allTimes[i], fewTimes[i], "≤ 1.5", what.where))
