@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,8 @@ type cli struct {
 	config string
 	// root is true if the command runs as root.
 	root bool
+	// home and sudoUID are the values of HOME and SUDO_UID. Either can be empty.
+	home, sudoUID string
 	// dialDNS replaces the system's nameserver for the status command in tests.
 	dialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -39,7 +42,12 @@ func (c *Config) identities() *atproto.DIDResolver {
 }
 
 // NewCommand returns the standalone command with its subcommands.
-func NewCommand() *cobra.Command { return (&cli{root: os.Geteuid() == 0}).newCommand() }
+func NewCommand() *cobra.Command {
+	return (&cli{root: os.Geteuid() == 0, home: os.Getenv("HOME"), sudoUID: os.Getenv("SUDO_UID")}).newCommand()
+}
+
+// setGlobals runs only once, because it must not change the feature gates of a running server.
+var setGlobals = sync.OnceValue(func() error { return apiserver.NewOptions().SetGlobals() })
 
 func (c *cli) newCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -52,7 +60,7 @@ func (c *cli) newCommand() *cobra.Command {
 			if c.config == "-" {
 				return errors.New("--config -: the configuration cannot be standard input or output: specify a file")
 			}
-			return apiserver.NewOptions().SetGlobals()
+			return setGlobals()
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			config, err := c.load()

@@ -109,11 +109,10 @@ type Relay struct {
 // defaultPaths returns the paths of the configuration file and the data directory. It returns
 // system-wide paths for root, and per-user paths for other users.
 func (c *cli) defaultPaths() (config, data string) {
-	home, err := os.UserHomeDir()
-	if c.root || err != nil {
+	if c.root || c.home == "" {
 		return systemConfig, "/var/lib/infra-apiserver"
 	}
-	return filepath.Join(home, ".config", "infra-apiserver", "standalone.yaml"), filepath.Join(home, ".local", "state", "infra-apiserver")
+	return filepath.Join(c.home, ".config", "infra-apiserver", "standalone.yaml"), filepath.Join(c.home, ".local", "state", "infra-apiserver")
 }
 
 // systemConfig is the file that the systemd unit uses.

@@ -16,6 +16,7 @@ import (
 )
 
 func TestRestoreIntoAnEmptyDatabase(t *testing.T) {
+	t.Parallel()
 	m, server := newMachine(t), testpostgres.New(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request", "--database", server.DSN()))
 	m.start()
@@ -36,6 +37,7 @@ func TestRestoreIntoAnEmptyDatabase(t *testing.T) {
 }
 
 func TestReturnToEtcdRequiresARestore(t *testing.T) {
+	t.Parallel()
 	m, backup := newMachine(t), filepath.Join(t.TempDir(), "backup")
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	setting := "database: " + strconv.Quote(testpostgres.New(t).DSN()) + "\n"

@@ -52,6 +52,7 @@ func serveRelay(t *testing.T, hostKey ssh.Signer) (address string, stop func()) 
 // Another program first uses the gateway's port. Then the service runs, and its relay stops. The status
 // must show each state, and must give the remedy for each problem.
 func TestStatusShowsTheGateway(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request-from", m.did())
 	signer, private := testguest.NewKeyPair(t)

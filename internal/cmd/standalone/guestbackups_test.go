@@ -36,6 +36,7 @@ func TestBackupDirMustNotMixWithOtherData(t *testing.T) {
 // The service has created its backup directory, which contains a guest's backup. The backup command
 // must omit that directory, and the restore command must leave it unchanged.
 func TestBackupAndRestoreLeaveGuestsBackupsAlone(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	m.start()
@@ -61,6 +62,7 @@ func TestBackupAndRestoreLeaveGuestsBackupsAlone(t *testing.T) {
 // The configured directory is on a volume that is not mounted. The service must start without
 // creating the directory, and the status command must report the directory.
 func TestMissingBackupDirIsNotCreated(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	dir := filepath.Join(t.TempDir(), "backups")
@@ -79,13 +81,14 @@ func TestMissingBackupDirIsNotCreated(t *testing.T) {
 }
 
 func TestHyphenMeansStandardInputOrOutput(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	m.start()
 	m.stop()
 	var stdout, stderr bytes.Buffer
 	run := func(args ...string) error {
-		cmd := (&cli{}).newCommand()
+		cmd := m.cli().newCommand()
 		cmd.SetArgs(args)
 		cmd.SetOut(&stdout)
 		cmd.SetErr(&stderr)

@@ -1,7 +1,6 @@
 package standalone
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -40,7 +39,7 @@ func (c *cli) command(args string) string {
 	if c.absConfig() == systemConfig {
 		return "sudo " + line
 	}
-	if c.root && os.Getenv("SUDO_UID") != "" {
+	if c.root && c.sudoUID != "" {
 		line = "sudo " + line
 	}
 	if !c.usesDefaultConfig() {

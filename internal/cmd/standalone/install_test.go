@@ -16,11 +16,12 @@ import (
 )
 
 func TestSetupInstallsAUserUnit(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	var out testbinary.Buffer
 	require.NoError(t, m.do(t.Context(), &out, m.pds.Accounts[0].Password,
 		"setup", m.did(), "--request", "--port", m.port, "--plc-url", m.pds.PLCURL, "--allow-private-addresses"))
-	c := &cli{config: m.config}
+	c := m.cli()
 	require.Contains(t, out.String(), "\n  systemctl --user enable --now "+c.userUnitName()+"\n")
 	require.Contains(t, out.String(), "loginctl enable-linger")
 	program, err := os.Executable()
@@ -36,15 +37,16 @@ func TestSetupInstallsAUserUnit(t *testing.T) {
 }
 
 func TestHintsNameTheInstallation(t *testing.T) {
-	t.Setenv("HOME", t.TempDir())
-	t.Setenv("SUDO_UID", "1000")
-	require.Equal(t, "sudo infra-apiserver standalone login", (&cli{root: true}).command("login"))
-	require.Equal(t, "infra-apiserver standalone login", (&cli{}).command("login"))
-	require.Equal(t, `infra-apiserver standalone login --config '/it'\''s $here'`, (&cli{config: "/it's $here"}).command("login"))
-	require.Equal(t, "sudo infra-apiserver standalone --config /other", (&cli{root: true, config: "/other"}).serviceCommand("restart"))
+	t.Parallel()
+	const home = "/home/alice"
+	require.Equal(t, "sudo infra-apiserver standalone login", (&cli{root: true, home: home}).command("login"))
+	require.Equal(t, "infra-apiserver standalone login", (&cli{home: home}).command("login"))
+	require.Equal(t, `infra-apiserver standalone login --config '/it'\''s $here'`, (&cli{home: home, config: "/it's $here"}).command("login"))
+	require.Equal(t, "sudo infra-apiserver standalone --config /other", (&cli{root: true, sudoUID: "1000", config: "/other"}).serviceCommand("restart"))
 }
 
 func TestSetupAddsARequest(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request")
 	m.edit("request:\n  bidders: []\n  maxPrice: \"0\"\n", "# My comment.\n")
@@ -76,6 +78,7 @@ func TestSetupAddsARequest(t *testing.T) {
 }
 
 func TestSetupAddsAnOfferOnlyAfterItsChecks(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	m.edit("request:", "# My comment.\nrequest:")
@@ -95,6 +98,7 @@ func TestSetupAddsAnOfferOnlyAfterItsChecks(t *testing.T) {
 }
 
 func TestKubeconfigIsWrittenAgain(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	home, file := filepath.Join(m.home, ".kube", "config"), filepath.Join(m.home, "file")
@@ -126,6 +130,7 @@ func TestKubeconfigIsWrittenAgain(t *testing.T) {
 }
 
 func TestRestoreToAnotherDataDir(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	m.edit("request:", "# My comment.\nrequest:")

@@ -40,11 +40,11 @@ func (c *cli) newKubeconfig() *cobra.Command {
 			var text string
 			switch {
 			case len(args) == 0:
-				text, err = copyToHome(content)
+				text, err = c.copyToHome(content)
 			case args[0] == "-":
 				text = string(content)
 			default:
-				text, err = copyToFile(content, args[0])
+				text, err = c.copyToFile(content, args[0])
 			}
 			if err == nil {
 				_, err = fmt.Fprint(cmd.OutOrStdout(), text)
@@ -71,7 +71,7 @@ func (c *cli) installKubeconfig(config *Config) (advice string) {
 		err = installation.WritePrivate(config.path(adminKubeconfig), content)
 	}
 	if err == nil {
-		advice, err = copyToHome(content)
+		advice, err = c.copyToHome(content)
 	}
 	if err != nil {
 		return fmt.Sprintf("The kubeconfig was not installed (%v). To write it elsewhere, run:\n  %s\n", err, c.command("kubeconfig FILE"))
@@ -87,12 +87,11 @@ type owner struct {
 
 // invokingUser returns the user who ran sudo, or else the current user. The home directory is empty
 // if it is unknown.
-func invokingUser() (owner, error) {
-	sudoer := os.Getenv("SUDO_UID")
-	if sudoer == "" || os.Geteuid() != 0 {
-		return owner{os.Getenv("HOME"), -1, -1}, nil
+func (c *cli) invokingUser() (owner, error) {
+	if c.sudoUID == "" || os.Geteuid() != 0 {
+		return owner{c.home, -1, -1}, nil
 	}
-	u, err := user.LookupId(sudoer)
+	u, err := user.LookupId(c.sudoUID)
 	if err != nil {
 		return owner{}, err
 	}
@@ -112,8 +111,8 @@ func homeKubeconfigs() []string {
 
 // copyToHome updates this installation's kubeconfigs in ~/.kube. If there is none, copyToHome
 // creates the first of homeKubeconfigs that does not exist. It returns the advice to print.
-func copyToHome(content []byte) (advice string, err error) {
-	to, err := invokingUser()
+func (c *cli) copyToHome(content []byte) (advice string, err error) {
+	to, err := c.invokingUser()
 	if err != nil {
 		return "", err
 	}
@@ -157,8 +156,8 @@ func copyToHome(content []byte) (advice string, err error) {
 
 // copyToFile writes a kubeconfig to a file that is missing, empty or an earlier version of that
 // kubeconfig. It returns the advice to print.
-func copyToFile(content []byte, path string) (advice string, err error) {
-	to, err := invokingUser()
+func (c *cli) copyToFile(content []byte, path string) (advice string, err error) {
+	to, err := c.invokingUser()
 	if err != nil {
 		return "", err
 	}

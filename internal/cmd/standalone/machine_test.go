@@ -3,6 +3,7 @@ package standalone
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -34,7 +35,23 @@ import (
 
 func TestMain(m *testing.M) {
 	testguest.RunAgent()
-	testdev.Main(m)
+	testdev.Main(withAgent{m})
+}
+
+// withAgent puts infra-guest on the PATH of all tests, because t.Setenv would make them serial.
+type withAgent struct{ *testing.M }
+
+func (m withAgent) Run() int {
+	dir, err := os.MkdirTemp("", "standalone-")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // the tests are over
+	// The tests mostly wait, so run more of them than there are cores.
+	if err := errors.Join(os.Setenv("PATH", filepath.Dir(testguest.Link(testbinary.New(dir)))+":"+os.Getenv("PATH")), flag.Set("test.parallel", "6")); err != nil {
+		panic(err)
+	}
+	return m.M.Run()
 }
 
 // A machine runs the commands inside the test process. It uses an account on the embedded PDS.
@@ -57,14 +74,14 @@ func newMachine(t *testing.T) *machine {
 	address, err := testport.Free()
 	require.NoError(t, err)
 	_, m.port, _ = net.SplitHostPort(address)
-	t.Setenv("HOME", m.home)
-	t.Setenv("SUDO_UID", "")
-	t.Setenv("PATH", filepath.Dir(testguest.Link(t))+":"+os.Getenv("PATH"))
 	return m
 }
 
+// cli returns the commands of an ordinary user who has the machine's home directory.
+func (m *machine) cli() *cli { return &cli{config: m.config, home: m.home, dialDNS: m.dns.Dial} }
+
 func (m *machine) do(ctx context.Context, out *testbinary.Buffer, stdin string, args ...string) error {
-	cmd := (&cli{dialDNS: m.dns.Dial}).newCommand()
+	cmd := m.cli().newCommand()
 	cmd.SetArgs(append(args, "--config", m.config))
 	cmd.SetIn(strings.NewReader(stdin))
 	cmd.SetOut(out)

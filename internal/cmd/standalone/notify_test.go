@@ -14,6 +14,7 @@ import (
 )
 
 func TestNotifyTestAndAFailingPing(t *testing.T) {
+	t.Parallel()
 	m, inbox, pings := newMachine(t), testreceiver.Start(t), testreceiver.Start(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	m.fails("add notify: {urlFile: PATH}", "notify-test")

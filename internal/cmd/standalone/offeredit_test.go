@@ -8,6 +8,7 @@ import (
 )
 
 func TestEditOfTheOfferGetsAWarning(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request")
 	m.start()

@@ -16,6 +16,7 @@ import (
 // An ordinary user owns an installation, and root runs the commands that write to it. Each command
 // must refuse, and must change nothing.
 func TestRootLeavesAUsersInstallationAlone(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request"))
 	credentials := filepath.Join(m.data, credentialsDir)
@@ -26,7 +27,7 @@ func TestRootLeavesAUsersInstallationAlone(t *testing.T) {
 	refuses := func(owned string) {
 		before := modificationTimes(t, m.home)
 		for _, args := range []string{"setup --offer-to vouched", "offer-to vouched", "request-from vouched", "login", "kubeconfig"} {
-			cmd := (&cli{root: true}).newCommand()
+			cmd := (&cli{root: true, home: m.home}).newCommand()
 			cmd.SetArgs(append(strings.Fields(args), "--config", m.config))
 			cmd.SetIn(strings.NewReader(""))
 			cmd.SetOut(io.Discard)

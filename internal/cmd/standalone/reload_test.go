@@ -16,6 +16,7 @@ import (
 )
 
 func TestAccountsChangeWithoutARestart(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request")
 	m.run("offer-to", "--remove", m.did())
@@ -41,6 +42,7 @@ func TestAccountsChangeWithoutARestart(t *testing.T) {
 
 // The service has neither an offer nor a contract, so only its configuration names the host.
 func TestOffersListsTheConfiguredBidders(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request-from", m.did()+",vouched"))
 	m.start()

@@ -22,6 +22,7 @@ import (
 )
 
 func TestFailedSetupLeavesNothing(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	password := m.pds.Accounts[0].Password
 	taken, err := net.Listen("tcp4", "127.0.0.1:0")
@@ -56,6 +57,7 @@ func TestFailedSetupLeavesNothing(t *testing.T) {
 }
 
 func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request-from", m.did())
 	m.start()
@@ -103,6 +105,7 @@ func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
 }
 
 func TestVouches(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request-from=vouched")
 	require.NoError(t, installation.WritePrivate(filepath.Join(m.data, "secrets", "token", "key"), []byte("secret")))
@@ -148,6 +151,7 @@ func TestVouches(t *testing.T) {
 }
 
 func TestMainPasswordGetsAWarning(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	var app struct{ Password string }
 	require.NoError(t, m.pds.Clients()["alice"].Procedure(t.Context(), "com.atproto.server.createAppPassword", map[string]any{"name": "infra"}, &app))

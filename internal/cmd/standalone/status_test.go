@@ -37,6 +37,7 @@ func modificationTimes(t *testing.T, dir string) map[string]time.Time {
 }
 
 func TestStatusOfARunningService(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request-from", m.did())
 	m.edit("provider: local,", "provider: local, capacity: {cpu: 4, memory: 2Gi},")
@@ -72,6 +73,7 @@ func TestStatusOfARunningService(t *testing.T) {
 }
 
 func TestStatusOfAStoppedService(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request-from", m.did())
 	before := modificationTimes(t, m.home)
@@ -98,8 +100,8 @@ func TestStatusOfAStoppedService(t *testing.T) {
 }
 
 func TestStatusWarnsWithoutLingering(t *testing.T) {
-	t.Setenv("HOME", t.TempDir())
-	s, dir := &status{cli: &cli{config: filepath.Join(t.TempDir(), "standalone.yaml")}}, t.TempDir()
+	t.Parallel()
+	s, dir := &status{cli: &cli{home: t.TempDir(), config: filepath.Join(t.TempDir(), "standalone.yaml")}}, t.TempDir()
 	output := func() string {
 		var out strings.Builder
 		r := &report{out: &out}

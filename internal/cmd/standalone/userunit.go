@@ -36,11 +36,10 @@ func (c *cli) userUnitName() string {
 // userUnitPath returns the file for a user unit that the package does not provide. It returns "" if
 // the user cannot have such a unit.
 func (c *cli) userUnitPath() string {
-	home, err := os.UserHomeDir()
-	if c.root || err != nil || runtime.GOOS != "linux" {
+	if c.root || c.home == "" || runtime.GOOS != "linux" {
 		return ""
 	}
-	return filepath.Join(home, ".config", "systemd", "user", c.userUnitName()+".service")
+	return filepath.Join(c.home, ".config", "systemd", "user", c.userUnitName()+".service")
 }
 
 func (c *cli) hasUserUnit() bool {
