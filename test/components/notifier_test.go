@@ -1,4 +1,4 @@
-package notifier_test
+package components
 
 import (
 	"errors"
@@ -20,8 +20,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
-
-func TestMain(m *testing.M) { testdev.Main(m) }
 
 // The receiver fails while an offer has a problem, and later the API server stops.
 func TestFailedDeliveryAndOutage(t *testing.T) {

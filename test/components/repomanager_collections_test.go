@@ -1,4 +1,4 @@
-package repomanager_test
+package components
 
 import (
 	"fmt"
@@ -19,7 +19,7 @@ import (
 )
 
 // directClient returns a client that writes to an account's PDS without going through the server.
-func (w *world) directClient(t *testing.T, a testpds.Account) *atproto.Client {
+func (w *repoWorld) directClient(t *testing.T, a testpds.Account) *atproto.Client {
 	t.Helper()
 	c, err := atproto.Login(t.Context(), w.pds.URL, atproto.Credentials{Identifier: a.DID, Password: a.Password},
 		atproto.LoginOptions{AllowPrivate: true, TrustPDS: true})
@@ -39,7 +39,7 @@ func put(t *testing.T, c *atproto.Client, rkey string) {
 
 func infraKey(rkey string) atproto.Key { return atproto.Key{Collection: schemas.Infra, RKey: rkey} }
 
-func (w *world) collect(t *testing.T, name, repo string, change ...func(*v1alpha1.InfraCollectionSpec)) *v1alpha1.InfraCollection {
+func (w *repoWorld) collect(t *testing.T, name, repo string, change ...func(*v1alpha1.InfraCollectionSpec)) *v1alpha1.InfraCollection {
 	t.Helper()
 	c := &v1alpha1.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	c.Spec.RepoRef.Name = repo
@@ -72,7 +72,7 @@ func eventually(t *testing.T, f func() string) {
 //   - "name!" is a record that is bound to another object.
 //   - "rkey?" is a record with a name conflict.
 //   - "type=reason" is a condition.
-func (w *world) shows(t *testing.T, name string, children []string, reasons ...string) *v1alpha1.InfraCollection {
+func (w *repoWorld) shows(t *testing.T, name string, children []string, reasons ...string) *v1alpha1.InfraCollection {
 	t.Helper()
 	var c *v1alpha1.InfraCollection
 	eventually(t, func() (wrong string) {
@@ -105,7 +105,7 @@ func (w *world) shows(t *testing.T, name string, children []string, reasons ...s
 	return c
 }
 
-func (w *world) gone(t *testing.T, name string) {
+func (w *repoWorld) gone(t *testing.T, name string) {
 	t.Helper()
 	eventually(t, func() string {
 		c, err := w.Client.SocialwebV1alpha1().InfraCollections().Get(t.Context(), name, metav1.GetOptions{})
@@ -116,7 +116,7 @@ func (w *world) gone(t *testing.T, name string) {
 	})
 }
 
-func (w *world) remove(t *testing.T, name string, policy metav1.DeletionPropagation) {
+func (w *repoWorld) remove(t *testing.T, name string, policy metav1.DeletionPropagation) {
 	t.Helper()
 	if err := w.Client.SocialwebV1alpha1().InfraCollections().Delete(t.Context(), name, metav1.DeleteOptions{PropagationPolicy: &policy}); err != nil {
 		t.Fatal(err)
@@ -124,7 +124,7 @@ func (w *world) remove(t *testing.T, name string, policy metav1.DeletionPropagat
 }
 
 // infras returns the Infras that the API currently serves, by name.
-func (w *world) infras(t *testing.T) map[string]*v1alpha1.Infra {
+func (w *repoWorld) infras(t *testing.T) map[string]*v1alpha1.Infra {
 	t.Helper()
 	list, err := w.Client.SocialwebV1alpha1().Infras().List(t.Context(), metav1.ListOptions{})
 	if err != nil {
@@ -142,7 +142,7 @@ func (w *world) infras(t *testing.T) map[string]*v1alpha1.Infra {
 // not serve the same records. Deleting the first collection must delete its children, but not their
 // records.
 func TestCollectionOfAReadRepo(t *testing.T) {
-	w := start(t)
+	w := newRepoWorld(t)
 	bob := w.directClient(t, w.pds.Accounts[1])
 	for _, rkey := range []string{"one", "two", "three"} {
 		put(t, bob, rkey)
@@ -192,7 +192,7 @@ func TestCollectionOfAReadRepo(t *testing.T) {
 // In this test, a collection belongs to a writable repository. Deleting the collection must also
 // delete its children's records, unless the deletion uses the orphan policy.
 func TestCollectionOfAWrittenRepo(t *testing.T) {
-	w := start(t)
+	w := newRepoWorld(t)
 	account := w.pds.Accounts[1]
 	bob := w.directClient(t, account)
 	put(t, bob, "one")
@@ -242,7 +242,7 @@ func TestCollectionOfAWrittenRepo(t *testing.T) {
 // collection must orphan its children instead of deleting them. The reason is that the default
 // repository's records appear as objects even without a collection.
 func TestCollectionOfAReadDefaultRepo(t *testing.T) {
-	w := start(t)
+	w := newRepoWorld(t)
 	eventually(t, func() string {
 		r, err := w.repos.Get(t.Context(), "default", metav1.GetOptions{})
 		if err == nil {

@@ -1,4 +1,4 @@
-package repomanager_test
+package components
 
 import (
 	"bytes"
@@ -26,24 +26,24 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// world is a test fixture with a server and a PDS. The PDS has three accounts, and the default
+// repoWorld is a test fixture with a server and a PDS. The PDS has three accounts, and the default
 // AtprotoRepo uses the first one.
-type world struct {
+type repoWorld struct {
 	*testdev.Dev
 	pds   *testpds.Server
 	dir   string
 	repos typed.AtprotoRepoInterface
 }
 
-func start(t *testing.T) *world {
+func newRepoWorld(t *testing.T) *repoWorld {
 	t.Helper()
-	w := &world{pds: testpds.StartDev(t, testpds.Options{Accounts: []string{"alice", "bob", "carol"}}), dir: t.TempDir()}
+	w := &repoWorld{pds: testpds.StartDev(t, testpds.Options{Accounts: []string{"alice", "bob", "carol"}}), dir: t.TempDir()}
 	w.Dev = testdev.Start(t, testdev.Options{DataDir: w.dir, PDS: w.pds})
 	w.repos = w.Client.SocialwebV1alpha1().AtprotoRepos()
 	return w
 }
 
-func (w *world) create(t *testing.T, name string, spec v1alpha1.AtprotoRepoSpec) {
+func (w *repoWorld) create(t *testing.T, name string, spec v1alpha1.AtprotoRepoSpec) {
 	t.Helper()
 	if _, err := w.repos.Create(t.Context(), &v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func (w *world) create(t *testing.T, name string, spec v1alpha1.AtprotoRepoSpec)
 
 // credentials writes credentials to the server's credentials directory. The optional last argument
 // restricts them to one PDS.
-func (w *world) credentials(t *testing.T, name, identifier, password string, pds ...string) *v1alpha1.CredentialsReference {
+func (w *repoWorld) credentials(t *testing.T, name, identifier, password string, pds ...string) *v1alpha1.CredentialsReference {
 	t.Helper()
 	dir := filepath.Join(w.dir, "credentials", "default", name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -67,7 +67,7 @@ func (w *world) credentials(t *testing.T, name, identifier, password string, pds
 }
 
 // until polls an AtprotoRepo until ok returns true.
-func (w *world) until(t *testing.T, name string, ok func(*v1alpha1.AtprotoRepo) bool) *v1alpha1.AtprotoRepo {
+func (w *repoWorld) until(t *testing.T, name string, ok func(*v1alpha1.AtprotoRepo) bool) *v1alpha1.AtprotoRepo {
 	t.Helper()
 	var r *v1alpha1.AtprotoRepo
 	eventually(t, func() string {
@@ -94,7 +94,7 @@ func has(kind string, status metav1.ConditionStatus, reason string) func(*v1alph
 
 // When an AtprotoRepo's credentials change, the access level in its status changes accordingly.
 func TestAccessFollowsCredentials(t *testing.T) {
-	w := start(t)
+	w := newRepoWorld(t)
 	bob := w.pds.Accounts[1]
 	spec := v1alpha1.AtprotoRepoSpec{DID: bob.DID}
 	w.create(t, "bob", spec)
@@ -158,7 +158,7 @@ func TestAccessFollowsCredentials(t *testing.T) {
 // The manager writes a probe record to find out whether a PDS honors swapRecord. If the PDS ignores
 // it, the repository must be mounted read-only. The probe record must be deleted afterwards.
 func TestPDSThatIgnoresTheSwap(t *testing.T) {
-	w := start(t)
+	w := newRepoWorld(t)
 	carol := w.pds.Accounts[2]
 	deaf := ignoringSwap(t, w.pds.URL)
 	w.create(t, "carol", v1alpha1.AtprotoRepoSpec{DID: carol.DID, PDS: deaf, CredentialsRef: w.credentials(t, "carol", carol.DID, carol.Password, deaf)})
@@ -214,7 +214,7 @@ func ignoringSwap(t *testing.T, pds string) string {
 // A deleted AtprotoRepo continues to exist while objects are bound to it. Its status lists those
 // objects.
 func TestAtprotoRepoInUse(t *testing.T) {
-	w := start(t)
+	w := newRepoWorld(t)
 	infras := w.Client.SocialwebV1alpha1().Infras()
 	for _, name := range []string{"one", "two"} {
 		if _, err := infras.Create(t.Context(), &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}); err != nil {
@@ -253,7 +253,7 @@ func TestAtprotoRepoInUse(t *testing.T) {
 // If an AtprotoRepo's account cannot be resolved, the status reports the problem. Read requests in
 // the workspace must still succeed.
 func TestAccountThatCantBeFound(t *testing.T) {
-	w := start(t)
+	w := newRepoWorld(t)
 	w.create(t, "lost", v1alpha1.AtprotoRepoSpec{DID: "did:plc:ewvi7nxzyoun6zhxrhs64oiz"})
 	w.until(t, "lost", has(v1alpha1.ConditionReachable, metav1.ConditionFalse, "NotResolved"))
 	if _, err := w.Client.SocialwebV1alpha1().Infras().List(t.Context(), metav1.ListOptions{}); err != nil {

@@ -1,4 +1,4 @@
-package hosting_test
+package components
 
 import (
 	"os"

@@ -1,4 +1,4 @@
-package infra_test
+package components
 
 import (
 	"context"
@@ -97,13 +97,6 @@ func TestContractsOnAnotherServer(t *testing.T) {
 func errUnless(is bool, err error) error {
 	if err == nil && !is {
 		err = errors.New("not yet")
-	}
-	return err
-}
-
-func ignoreNotFound(err error) error {
-	if apierrors.IsNotFound(err) {
-		return nil
 	}
 	return err
 }

@@ -1,9 +1,0 @@
-package repomanager_test
-
-import (
-	"testing"
-
-	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
-)
-
-func TestMain(m *testing.M) { testdev.Main(m) }
