@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
 // maxSize is the maximum size of the program in bytes. The size matters because the program is
@@ -15,6 +17,7 @@ const maxSize = 15 << 20
 // TestProgram checks that the program is small and statically linked, so that it runs in any image.
 func TestProgram(t *testing.T) {
 	t.Parallel()
+	testbinary.DependOn(t, ".")
 	path := filepath.Join(t.TempDir(), "infra-guest")
 	build := exec.Command("go", "build", "-ldflags", "-s -w", "-o", path, ".")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux")

@@ -2,7 +2,6 @@
 package released
 
 import (
-	"compress/gzip"
 	"flag"
 	"fmt"
 	"go/importer"
@@ -16,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
 var write = flag.String("write", "", "Write the current API to this file, to record a new release.")
@@ -51,16 +52,7 @@ func TestReleasedGoAPI(t *testing.T) {
 
 func linesOf(t *testing.T, file string) []string {
 	t.Helper()
-	f, err := os.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close() //nolint:errcheck // the file is only read
-	text, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	all, err := io.ReadAll(text)
+	all, err := io.ReadAll(open(t, file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,6 +62,7 @@ func linesOf(t *testing.T, file string) []string {
 // exported returns one line for each exported declaration of the packages.
 func exported(t *testing.T, pattern string) map[string]bool {
 	t.Helper()
+	testbinary.DependOn(t, pattern)
 	list := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}} {{if not .DepOnly}}{{.Dir}}{{end}}", pattern)
 	list.Stderr = os.Stderr
 	out, err := list.Output()

@@ -15,6 +15,7 @@ func TestRunResumesOnlyOnTheSameCommit(t *testing.T) {
 	dir := t.TempDir()
 	script, err := filepath.Abs("../../hack/run-targets.sh")
 	require.NoError(t, err)
+	require.FileExists(t, script) // This also makes the script an input of the cached result.
 	shell := func(commands string) string {
 		cmd := exec.CommandContext(t.Context(), "bash", "-ec", commands, script)
 		cmd.Dir, cmd.Env = dir, []string{"PATH=" + os.Getenv("PATH")}

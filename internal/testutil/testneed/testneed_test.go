@@ -15,8 +15,10 @@ func TestAMissingProgramIsReportedOrFails(t *testing.T) {
 		Programs(t, strings.Fields(programs)...)
 		return
 	}
+	const script = "../../../hack/report-left-out.sh"
+	require.FileExists(t, script) // This also makes the script an input of the cached result.
 	run := func(env ...string) (string, error) {
-		cmd := exec.CommandContext(t.Context(), "../../../hack/report-left-out.sh", os.Args[0], "-test.count=2", "-test.run="+t.Name())
+		cmd := exec.CommandContext(t.Context(), script, os.Args[0], "-test.count=2", "-test.run="+t.Name())
 		cmd.Env = append(os.Environ(), env...)
 		out, err := cmd.CombinedOutput()
 		return string(out), err

@@ -1,4 +1,4 @@
-package dev_test
+package released
 
 import (
 	"archive/tar"
@@ -21,16 +21,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 )
 
-// releases is a directory with one subdirectory for each published version. A subdirectory contains
-// the data, objects and OpenAPI documents from that version's dev server.
-const releases = "../../../test/released"
+func TestMain(m *testing.M) { testdev.Main(m) }
 
 // The current server must be able to read all data that any published version stored. The API
 // routes and fields of every published version must still exist.
 func TestReleasedDataAndAPI(t *testing.T) { testReleases(t, false) }
 
 func testReleases(t *testing.T, postgres bool) {
-	found, err := os.ReadDir(releases)
+	found, err := os.ReadDir(".")
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no releases: %v", err)
 	}
@@ -38,7 +36,7 @@ func testReleases(t *testing.T, postgres bool) {
 		if !release.IsDir() {
 			continue
 		}
-		t.Run(release.Name(), func(t *testing.T) { testRelease(t, filepath.Join(releases, release.Name()), postgres) })
+		t.Run(release.Name(), func(t *testing.T) { testRelease(t, release.Name(), postgres) })
 	}
 }
 
@@ -98,7 +96,7 @@ func wantObject(t *testing.T, client dynamic.Interface, was *unstructured.Unstru
 	}
 	for _, path := range [][]string{
 		{"metadata", "uid"}, {"metadata", "labels"}, {"metadata", "finalizers"}, {"spec"},
-		{"status", "record", "uri"}, {"status", "winner"}, {"status", "endpoint"},
+		{"status", "record", "uri"}, {"status", "winner"}, {"status", "endpoint"}, {"status", "losses"},
 	} {
 		a, had, _ := unstructured.NestedFieldNoCopy(was.Object, path...)
 		b, _, _ := unstructured.NestedFieldNoCopy(is.Object, path...)

@@ -1,6 +1,6 @@
 //go:build postgres
 
-package dev_test
+package released
 
 import "testing"
 
