@@ -40,6 +40,9 @@ func TestExportAndIndexSkipPosts(t *testing.T) {
 		"embedded": testpds.StartDev, "reference": testpds.StartReference, "other": testpds.StartOther,
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "reference" {
+				testpds.SkipIfEmbeddedOnly(t)
+			}
 			t.Cleanup(http.DefaultClient.CloseIdleConnections)
 			pds, counter := start(t, testpds.Options{}), &countingTransport{}
 			alice := pds.Clients()["alice"]

@@ -24,6 +24,7 @@ var reference struct {
 // sharedReference returns the shared reference PDS, and starts it on first use.
 func sharedReference(t *testing.T) *testpds.Server {
 	t.Helper()
+	testpds.SkipIfEmbeddedOnly(t)
 	testpds.NeedReference(t)
 	reference.once.Do(func() {
 		defer func() { reference.failed = recover() }()
@@ -73,6 +74,19 @@ func embedded(t *testing.T, names ...string) []*account {
 		out = append(out, a)
 	}
 	return out
+}
+
+// onSelected returns an account for each name on the reference PDS, or on an embedded PDS if TEST_PDS selects that.
+func onSelected(t *testing.T, names ...string) []*account {
+	t.Helper()
+	if testpds.EmbeddedOnly() {
+		return embedded(t, names...)
+	}
+	accounts := make([]*account, len(names))
+	for i := range accounts {
+		accounts[i] = onReference(t)
+	}
+	return accounts
 }
 
 // onBoth runs a test twice in parallel: once against the embedded PDS and once against the

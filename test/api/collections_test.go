@@ -86,7 +86,7 @@ func notDefault(r *v1alpha1.AtprotoRepo) { r.Spec.Default = false }
 // at most maxItems children.
 func TestCollectionEnumerates(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t, onReference(t), notDefault)
+	e := newEnv(t, onSelected(t, "alice")[0], notDefault)
 	a := e.account
 	mine := newInfra("mine", "published")
 	mine.Spec.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: repoName}}

@@ -75,7 +75,8 @@ func TestWrongCredentials(t *testing.T) {
 	})
 	t.Run("another account", func(t *testing.T) {
 		t.Parallel()
-		a, other := onReference(t), onReference(t)
+		accounts := onSelected(t, "alice", "bob")
+		a, other := accounts[0], accounts[1]
 		startUnauthorized(t, a, "Refused", func(e *env, _ *v1alpha1.AtprotoRepo) {
 			e.credential(t, "default", repoName, other.DID, other.Password)
 		})

@@ -50,6 +50,7 @@ type devProcess struct {
 // devCommand returns the dev command without starting it.
 func devCommand(ctx context.Context, t *testing.T, dir string, args ...string) *exec.Cmd {
 	t.Helper()
+	testbinary.DependOn(t, "../../cmd/infra-apiserver")
 	bin, err := binary()
 	if err != nil {
 		t.Fatal(err)
@@ -278,7 +279,7 @@ func (p *devProcess) killWhileWriting(t *testing.T) map[string]types.UID {
 // The dev server can use an account on an external PDS instead of its embedded PDS.
 func TestDevWithExternalPDS(t *testing.T) {
 	t.Parallel()
-	a := onReference(t)
+	a := onSelected(t, "alice")[0]
 	a.put(t, "theirs", infraRecord("x"))
 	dir := t.TempDir()
 	password := filepath.Join(dir, "password")

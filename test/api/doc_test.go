@@ -3,5 +3,6 @@
 // between the server and its PDS injects faults.
 //
 // If a test calls onBoth, it runs on the embedded PDS and on the reference PDS. Most other tests
-// use only the embedded PDS.
+// use only the embedded PDS. The gate sets TEST_PDS=embedded, and leaves the reference PDS to
+// `make test-integration`.
 package api

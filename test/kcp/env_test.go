@@ -22,7 +22,8 @@ const (
 	accounts = 44
 )
 
-// env is a server with the shard endpoint enabled, and a reference PDS.
+// env is a server with the shard endpoint enabled, and a PDS. It is the reference PDS, unless
+// TEST_PDS selects the embedded one.
 type env struct {
 	dev   *testdev.Dev
 	data  string // the server's data directory
@@ -39,7 +40,9 @@ type env struct {
 // start returns the server that all tests share.
 func start(t testing.TB) *env {
 	t.Helper()
-	testpds.NeedReference(t)
+	if !testpds.EmbeddedOnly() {
+		testpds.NeedReference(t)
+	}
 	return shared.env()
 }
 
@@ -74,7 +77,11 @@ func newEnvAt(t testing.TB, at envOptions) *env {
 	for i := range at.accounts {
 		o.Accounts = append(o.Accounts, fmt.Sprintf("a%02d", i))
 	}
-	e.pds = testpds.StartReference(t, o)
+	if testpds.EmbeddedOnly() {
+		e.pds = testpds.StartDev(t, o)
+	} else {
+		e.pds = testpds.StartReference(t, o)
+	}
 	kcp := apiserver.NewKCPOptions()
 	if kcp.ShardClientCAFile = at.shardCA; kcp.ShardClientCAFile == "" {
 		kcp.ShardClientCAFile = e.ca.write(t)

@@ -52,6 +52,7 @@ var cases = []struct {
 var servers = map[string]func(*testing.T) env{
 	"embedded PDS": func(t *testing.T) env { return onDev(t, nil) },
 	"reference PDS": func(t *testing.T) env {
+		testpds.SkipIfEmbeddedOnly(t)
 		return onDev(t, testpds.StartReference(t, testpds.Options{}))
 	},
 }

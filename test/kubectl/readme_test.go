@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
 // readmeBlocks returns the README's code blocks of one language.
@@ -32,14 +33,25 @@ func readmeBlocks(t *testing.T, language string) (blocks []string) {
 // typedCommand matches a command in a transcript, with its here-document or its indented lines.
 var typedCommand = regexp.MustCompile(`(?m)^\$ (.*<<'EOF'\n(?s:.*?)\nEOF|.*(?:\n {4}.*)*)\n`)
 
-// The README's transcripts run in one shell, and must print what the README shows. An ellipsis
-// stands for any text.
 func TestReadmeTranscripts(t *testing.T) {
 	t.Parallel()
+	followReadme(t, nil)
+}
+
+// This test ignores TEST_PDS, so that the gate has one pass from kubectl to a shell on the reference PDS.
+func TestWalkthroughOnTheReferencePDS(t *testing.T) {
+	t.Parallel()
+	followReadme(t, testpds.StartReference(t, testpds.Options{}))
+}
+
+// followReadme runs the README's transcripts in one shell. They must print what the README shows,
+// where an ellipsis stands for any text. If pds is nil, the server embeds its own.
+func followReadme(t *testing.T, pds *testpds.Server) {
+	t.Helper()
 	testneed.Programs(t, "curl", "jq")
 	testneed.UserNamespaces(t)
 	checkout := t.TempDir()
-	server := testdev.Start(t, testdev.Options{DataDir: filepath.Join(checkout, ".infra"), Controller: true, Guests: testguest.Program(t)})
+	server := testdev.Start(t, testdev.Options{DataDir: filepath.Join(checkout, ".infra"), PDS: pds, Controller: true, Guests: testguest.Program(t)})
 
 	transcript := strings.Join(readmeBlocks(t, "console"), "")
 	var script strings.Builder
