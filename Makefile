@@ -10,6 +10,9 @@ GO ?= go
 # cache with the Kubernetes programs that the tests use.
 export CGO_ENABLED := 0
 
+# Compilers, linkers and most tests are short processes, so they trade memory for less garbage collection.
+FAST_GC := GOGC=400 GOMEMLIMIT=2GiB
+
 # The packages to test or lint, and extra arguments for the target's command.
 PKGS ?= ./...
 ARGS ?=
@@ -53,20 +56,29 @@ help: ## List the targets
 	  /^##@/ {printf "\n%s\n", substr($$0, 5)} \
 	  /^[a-z0-9-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
+PROGRAMS := infra-apiserver infra-controller kubectl-infra
+# These programs run only on Linux.
+GUEST_PROGRAMS := infra-guest infra-vm
+
 # The server is useful without guests, so blocked user namespaces cause only a warning.
 .PHONY: run
-run: build ## Start the dev server: etcd, PDS, API server, controllers and guests in one process (ARGS="--pds …")
+run: PROGRAMS := infra-apiserver kubectl-infra
+run: GUEST_PROGRAMS := infra-guest $(if $(findstring qemu,$(ARGS)),infra-vm)
+run: programs ## Start the dev server: etcd, PDS, API server, controllers and guests in one process (ARGS="--pds …")
 	@hack/check-user-namespaces.sh || true
 	@exec bin/infra-apiserver dev --guests=local $(ARGS)
 
-# The build requires only Go, so it continues if npm is missing or offline.
 .PHONY: build
-build: ## Build bin/infra-apiserver, bin/infra-controller, bin/infra-guest, bin/infra-vm and bin/kubectl-infra
+build: programs ## Build bin/infra-apiserver, bin/infra-controller, bin/infra-guest, bin/infra-vm and bin/kubectl-infra
+
+# The build requires only Go, so it continues if npm is missing or offline.
+.PHONY: programs
+programs:
 	@test -e bin/infra-apiserver || echo "The first build downloads and compiles the Kubernetes libraries, which takes several minutes."
 	@$(MAKE) --silent $(XTERM) NPM_FLAGS='--fetch-retries=0 --fetch-timeout=15000' 2>/dev/null || \
 	  echo "npm is missing or has failed, so the console may have no terminal. To see the reason, run make xterm."
-	$(GO) build $(COVER_BUILD) -ldflags '$(OWN_LDFLAGS)' -o bin/ ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
-	GOOS=linux $(GO) build -ldflags '-s -w' -o bin/ ./cmd/infra-guest ./cmd/infra-vm
+	$(FAST_GC) $(GO) build $(COVER_BUILD) -ldflags '$(OWN_LDFLAGS)' -o bin/ $(addprefix ./cmd/,$(PROGRAMS))
+	$(FAST_GC) GOOS=linux $(GO) build -ldflags '-s -w' -o bin/ $(addprefix ./cmd/,$(GUEST_PROGRAMS))
 
 .PHONY: xterm
 xterm: ## Install xterm.js, which the next build embeds as the console's terminal (requires npm)
@@ -90,6 +102,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 RELEASE_URL ?= https://releases.invalid/$(VERSION)
 
 .PHONY: release
+release: export GOGC := 400
 release: bin/nfpm xterm ## Build archives, Debian packages, the krew manifest and the chart: dist/VERSION (PLATFORMS=linux/amd64 for one platform)
 	rm -f 'dist/$(VERSION)'/*.{tar.gz,tgz,deb}
 	VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' RELEASE_URL='$(RELEASE_URL)' LDFLAGS='$(KUBE_LDFLAGS) $(VERSION_FLAG)=$(VERSION)' hack/release.sh 'dist/$(VERSION)'
@@ -114,48 +127,108 @@ clean: ## Remove the build output and the dev server's data, but not Go's caches
 # The store that most tests use: etcd or postgres.
 STORE ?= etcd
 export TEST_STORE := $(STORE)
+ON_POSTGRES := $(filter postgres,$(STORE))
 
 # The number of packages to test in parallel. Tests often wait, so three packages fit on two cores.
 PACKAGES := 3
 
-# The race detector skips the server command, whose tests start it as a process, and the kubectl
-# plugin, which is sequential. It also skips slow packages that other tests exercise: the PDS
-# implementations, the PDS client's contract tests, and the process supervisor.
-RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/supervisor)|/cmd/infra-apiserver')
+# `make lint` runs go vet, so the tests do not run it again. Only `make test` accepts cached results.
+GO_TEST_CACHED = $(FAST_GC) $(GO) test -vet=off $(COVER_TEST)
+GO_TEST = $(GO_TEST_CACHED) -count=1
+PACKAGE_FLAGS = $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m
 
-# These tests run on both stores: the upstream storage suite, the crash matrix, and the failures
-# that guests must survive.
-STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/storage/watchresume ./internal/controller/hosting ./pkg/apiserver
-STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
+# Every package is in one of three tiers. `make test` runs those that neither of these lists names.
+#
+# `make test-rest` runs the packages that start servers, or that wait long for guests. Go starts them
+# in this order. The longest come first, so that none runs alone at the end.
+REST_PKGS := ./test/components ./internal/cmd/kubectlinfra ./test/api ./test/kcp ./internal/storage/repostore ./internal/cmd/dev \
+	./test/kubectl ./internal/provider/supervisor ./internal/guest/peer ./internal/cmd/standalone ./test/simulation \
+	./cmd/infra-apiserver ./internal/console ./test/canary
+# `make test-integration` runs the packages that always start the reference PDS, and repeats REPEATED_PKGS on it.
+INTEGRATION_PKGS := ./test/cases ./test/ratelimit ./internal/atproto/contracttest ./internal/testutil/testpds
+REPEATED_PKGS := ./test/api ./test/kcp ./test/kubectl ./internal/atproto
 
-# Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross simulation test test-integration test-postgres test-console race fuzz e2e e2e-console e2e-guests e2e-control-planes e2e-oldest-kubernetes e2e-backups e2e-webapps e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node release: export GOGC := 400
+# `make test` also runs these tests of REST_PKGS, so that it covers the product from kubectl to a shell.
+SAMPLE_PKGS := ./test/kubectl ./internal/storage/repostore ./test/simulation ./cmd/infra-apiserver
+SAMPLE_TESTS := TestReadmeTranscripts|TestStorageSuiteRaw|TestStorageSuiteCached|TestChain|TestChainWithData|TestReleasedFlags
 
-# Results are never cached, because Go cannot see the programs and scripts that a test starts.
-# `make lint` runs go vet, so the tests do not run it again.
-GO_TEST = $(GO) test -count=1 -vet=off $(COVER_TEST)
+# The gate and the slow suites accept no cached result, and fail if the machine cannot run a test.
+TEST_FLAGS = $(if $(filter 1,$(STRICT)),-count=1) $(PACKAGE_FLAGS)
+
+# The tests start every service that they need, on loopback.
+.PHONY: test
+test: $(if $(ON_POSTGRES),needs-postgres)
+test: ## Run the quick tests, or all tests of some packages (PKGS=…, ARGS="-run …", STORE=postgres, STRICT=1)
+ifeq ($(PKGS),./...)
+	@hack/report-left-out.sh $(MAKE) --no-print-directory --keep-going test-quick-packages test-samples
+ifeq ($(MAKELEVEL),0)
+	@echo "Left out: most tests that start a server. To run them: make test-rest, or make test PKGS=./PACKAGE for one package."
+	@echo "Left out: the linters, and the tests with PostgreSQL, a browser or a cluster. To run them too: make gate."
+	@echo "Left out: the slow suites. To run everything: make test-all."
+endif
+else
+	@targets=$$(hack/test-requirements.sh $(PKGS)); test -z "$$targets" || $(MAKE) --no-print-directory --silent $$targets
+	hack/report-left-out.sh env $(GO_TEST_CACHED) $(TEST_FLAGS) $(ARGS) $(PKGS)
+endif
+
+.PHONY: test-quick-packages
+test-quick-packages:
+	@TEST_PDS=embedded $(GO_TEST_CACHED) $(TEST_FLAGS) $(ARGS) \
+	  $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vxFf <($(GO) list $(REST_PKGS) $(INTEGRATION_PKGS)))
+
+.PHONY: test-samples
+test-samples: bin/kubectl
+	@$(GO_TEST_CACHED) $(TEST_FLAGS) -run '^($(SAMPLE_TESTS))$$' $(ARGS) $(SAMPLE_PKGS)
+
+.PHONY: test-rest
+test-rest: ## Run the tests that start servers, which make test leaves out
+	@TEST_PDS=embedded $(MAKE) --no-print-directory test PKGS="$(REST_PKGS)"
 
 # verify mostly computes, so it runs beside the targets that mostly wait.
-GATE := gate-tools +verify e2e-guests test-console test-postgres test
-SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-webapps e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
-
-# `make test` leaves out the tests that the machine cannot run. In these targets, such tests fail.
-gate test-all test-integration: export STRICT := 1
+GATE := gate-tools test +verify e2e-guests test-console test-postgres test-rest
 
 .PHONY: gate
-gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres, test-console and e2e-guests
-	@hack/run-targets.sh $(GATE)
+gate: needs-gate user-namespaces ## Run what every change must pass: test, verify, e2e-guests, test-console, test-postgres and test-rest
+	@STRICT=1 hack/run-targets.sh $(GATE)
 
 # Builds the files that the gate's concurrent targets share. npm waits for the disk while Go compiles.
 .PHONY: gate-tools
 gate-tools: $(XTERM)
 	@$(MAKE) --no-print-directory --jobs=2 $(REFERENCE_PDS) build $(WEB_TOOLS)
 
+# Each slow suite belongs to one group. A group skips the suites that have passed on this commit.
+CODE_SUITES := cross race fuzz
+SERVER_SUITES := test-integration verify-monitoring e2e-control-planes e2e-oldest-kubernetes e2e-helm
+CONTROLLER_SUITES := simulation e2e-backups
+WEB_SUITES := e2e-console e2e-webapps
+MACHINE_SUITES := e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
+RUN_SUITES := STRICT=1 hack/run-targets.sh --resume
+
+.PHONY: test-code
+test-code: ## Run the slow suites cross, race and fuzz
+	@$(RUN_SUITES) $(CODE_SUITES)
+
+.PHONY: test-server
+test-server: ## Run the slow suites test-integration, verify-monitoring, e2e-control-planes, e2e-oldest-kubernetes and e2e-helm
+	@$(RUN_SUITES) $(SERVER_SUITES)
+
+.PHONY: test-controllers
+test-controllers: ## Run the slow suites simulation and e2e-backups
+	@$(RUN_SUITES) $(CONTROLLER_SUITES)
+
+.PHONY: test-web
+test-web: ## Run the slow suites e2e-console and e2e-webapps
+	@$(RUN_SUITES) $(WEB_SUITES)
+
+.PHONY: test-machines
+test-machines: ## Run the slow suites e2e-tools, e2e-qemu, e2e-debian, e2e-services, e2e-standalone and node (requires root)
+	@$(RUN_SUITES) $(MACHINE_SUITES)
+
 .PHONY: test-all
 test-all: needs-all ## Run the gate and all slow suites that have not passed on this commit (requires root)
-	@hack/run-targets.sh --resume $(GATE) $(SLOW)
+	@$(RUN_SUITES) $(GATE) $(CODE_SUITES) $(SERVER_SUITES) $(CONTROLLER_SUITES) $(WEB_SUITES) $(MACHINE_SUITES)
 
-SUITES ?= test test-postgres e2e-guests
+SUITES ?= test test-rest test-postgres e2e-guests
 
 # The script sets COVER_BUILD and COVER_TEST.
 .PHONY: coverage
@@ -170,37 +243,29 @@ needs-%:
 user-namespaces:
 	@hack/check-user-namespaces.sh --all-users
 
-ON_POSTGRES := $(filter postgres,$(STORE))
-
-# These packages each start their own reference PDS and take minutes, so they are not part of the gate.
-INTEGRATION_PKGS := ./test/cases ./test/ratelimit ./internal/atproto/contracttest ./internal/testutil/testpds
-# The gate runs every kubectl case on the embedded PDS. test-integration repeats them on the reference PDS.
-INTEGRATION_TESTS := '^TestKubectl$$/^reference_PDS$$'
-# Go starts the packages in the given order. The longest come first, so that none runs alone at the end.
-LONG_PKGS := ./internal/cmd/standalone ./test/api ./internal/storage/repostore ./internal/cmd/kubectlinfra ./test/kcp ./test/kubectl ./test/simulation
-GATE_PKGS = $(LONG_PKGS) $$($(GO) list ./... | grep -vxFf <($(GO) list $(LONG_PKGS) $(INTEGRATION_PKGS)))
-
-# The tests start every service that they need, on loopback.
-.PHONY: test
-test: $(if $(ON_POSTGRES),needs-postgres)
-test: ## Run the unit and integration tests that this machine allows (PKGS=…, ARGS="-run …", STORE=postgres, STRICT=1)
-	@test -e bin/kubectl || echo "The first run builds kubectl, which takes several minutes."
-	@$(MAKE) --no-print-directory --silent bin/kubectl
-	@if command -v npm >/dev/null; then $(MAKE) --no-print-directory --silent $(REFERENCE_PDS) $(XTERM) || test "$(STRICT)" != 1; fi
-	hack/report-left-out.sh $(GO_TEST) $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m \
-	  $(if $(filter ./...,$(PKGS)),-skip $(INTEGRATION_TESTS) $(ARGS) $(GATE_PKGS),$(ARGS) $(PKGS))
-
 .PHONY: reference-pds
 reference-pds: ## Install the reference PDS again (requires npm)
 	@$(MAKE) --no-print-directory --always-make $(REFERENCE_PDS)
 
+# Without npm, `make test` leaves out the tests of the reference PDS.
+.PHONY: reference-pds-if-possible
+reference-pds-if-possible:
+	@if command -v npm >/dev/null; then $(MAKE) --no-print-directory $(REFERENCE_PDS) || test "$(STRICT)" != 1; fi
+
+##@ Single suites
+
 .PHONY: test-integration
-test-integration: needs-test user-namespaces ## Run the slow integration tests: known bugs of other servers, rate limits and the PDS client's contract
-	@$(MAKE) --no-print-directory test PKGS="./test/kubectl $(INTEGRATION_PKGS)"
+test-integration: needs-test user-namespaces ## Run the API tests on the reference PDS, with known bugs of other servers, rate limits and the PDS client's contract
+	@$(MAKE) --no-print-directory test STRICT=1 PKGS="$(REPEATED_PKGS) $(INTEGRATION_PKGS)"
+
+# These tests run on both stores: the upstream storage suite, the crash matrix, and the failures
+# that guests must survive.
+STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/storage/watchresume ./test/components ./pkg/apiserver
+STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 .PHONY: test-postgres
 test-postgres: needs-postgres user-namespaces $(REFERENCE_PDS) ## Run the tests that require PostgreSQL, and the storage tests on PostgreSQL
-	hack/test-tagged.sh postgres $(GO_TEST) -timeout 25m $(ARGS)
+	hack/test-tagged.sh postgres env $(GO_TEST) -timeout 25m $(ARGS)
 	TEST_STORE=postgres $(GO_TEST) -p $(PACKAGES) -timeout 25m -run '$(STORE_TESTS)' $(ARGS) $(STORE_PKGS)
 
 # These packages require a node with a kubelet. test/node/run.sh creates one that they share.
@@ -291,7 +356,7 @@ e2e-standalone: needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kube
 node: needs-node build $(KUBE_PROGRAMS) $(REFERENCE_PDS) $(NODE_PROGRAMS) $(NODE_RUNTIME) bin/kubevirt/definition.yaml bin/machine/disk.qcow2 ## Run guests as pods and KubeVirt machines on a real node (requires root)
 	cd hack/deploy && $(GO) run . image -module $(CURDIR) -programs $(CURDIR)/bin -arch $$($(GO) env GOARCH) -out $(CURDIR)/dist/node
 	$(GO) list -tags e2e -deps -test $(ON_NODE) >/dev/null
-	NODE_KUBEVIRT=1 test/node/run.sh $(GO_TEST) -tags e2e -p 1 -parallel 16 -timeout 15m $(ARGS) $(ON_NODE)
+	NODE_KUBEVIRT=1 test/node/run.sh env $(GO_TEST) -tags e2e -p 1 -parallel 16 -timeout 15m $(ARGS) $(ON_NODE)
 
 # Measures idle and loaded servers. With the default arguments, this takes about 2.5 hours.
 .PHONY: soak
@@ -308,16 +373,21 @@ simulation: ## Run the seeded simulations with more schedules than the gate does
 	$(GO_TEST) -timeout 30m ./test/simulation -chain.seeds=1000 -rapid.checks=1000 $(ARGS)
 	$(GO_TEST) -timeout 30m ./internal/storage/repostore -run '^TestSchedules$$' -schedules=500
 
+# The race detector skips the server command, whose tests start it as a process, and the kubectl
+# plugin, which is sequential. It also skips slow packages that other tests exercise: the PDS
+# implementations, the PDS client's contract tests, and the process supervisor.
+RACE_PKGS = ./test/components $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/supervisor)|/cmd/infra-apiserver')
+
 .PHONY: race
-race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl $(REFERENCE_PDS) ## Run the tests with the race detector (PKGS=./internal/…)
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) -race -tags postgres -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
+race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl ## Run the tests with the race detector (PKGS=./internal/…)
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 TEST_PDS=embedded $(GO_TEST) -race -tags postgres -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
 
 # A count instead of a duration makes a run do the same work on a busy machine.
 FUZZTIME ?= 2000x
 
 .PHONY: fuzz
-fuzz: $(REFERENCE_PDS) ## Run each fuzz target with mutated inputs (FUZZTIME=1m for longer)
-	hack/fuzz.sh $(FUZZTIME)
+fuzz: ## Run each fuzz target with mutated inputs (PKGS=…, FUZZTIME=1m for longer)
+	$(FAST_GC) hack/fuzz.sh $(FUZZTIME) $(PKGS)
 
 BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane ./test/bench/databases ./test/services,$(PKGS))
 
@@ -330,6 +400,7 @@ bench: needs-test needs-postgres needs-relay needs-webapps needs-qemu $(BROWSER)
 
 # The cheap checks come first, so that it fails fast. go vet is one of the linters.
 .PHONY: verify
+verify: export GOGC := 400
 verify: ## Check formatting, file sizes, modules and generated files, and run the linters
 	hack/verify-files.sh
 	hack/verify-modules.sh
@@ -363,12 +434,12 @@ verify-reference: build
 	  diff -u docs/reference/$$page .cache/reference/$$page || { echo "docs/reference is out of date: run make reference" >&2; exit 1; }; \
 	done
 
-# `go list -export` compiles the tests without linking them.
 .PHONY: cross
-cross: ## Check that the server, controller and plugin compile for macOS, the plugin for Windows, and the tests for arm64
-	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
-	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/kubectl-infra
-	GOOS=linux GOARCH=arm64 $(GO) list -tags e2e,helm,postgres,soak -test -export ./... >/dev/null
+cross: ## Type-check the server, controller and plugin for macOS, the plugin for Windows, and all code and tests for arm64
+	$(GO) build -o bin/typecheck ./hack/typecheck
+	GOOS=darwin GOARCH=arm64 bin/typecheck ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
+	GOOS=windows GOARCH=amd64 bin/typecheck ./cmd/kubectl-infra
+	GOOS=linux GOARCH=arm64 bin/typecheck -tests -tags e2e,helm,postgres,soak ./...
 
 .PHONY: lint
 lint: bin/golangci-lint ## Run golangci-lint (PKGS=./internal/…)
@@ -388,7 +459,7 @@ verify-monitoring: bin/golangci-lint ## Test the alert rules, and check that the
 
 bin/golangci-lint: hack/tools/go.mod hack/tools/go.sum
 	@mkdir -p bin
-	cd hack/tools && $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/golangci/golangci-lint/v2/cmd/golangci-lint $(CURDIR)/$@
+	cd hack/tools && $(FAST_GC) $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/golangci/golangci-lint/v2/cmd/golangci-lint $(CURDIR)/$@
 
 # The version must equal the one in examples/miniflux.yaml.
 bin/miniflux.app:
@@ -425,14 +496,15 @@ $(WEBAPPS):
 
 bin/nfpm: hack/nfpm/go.mod hack/nfpm/go.sum
 	@mkdir -p bin
-	cd hack/nfpm && $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/goreleaser/nfpm/v2/cmd/nfpm $(CURDIR)/$@
+	cd hack/nfpm && $(FAST_GC) $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/goreleaser/nfpm/v2/cmd/nfpm $(CURDIR)/$@
 
 bin/etcd: PROGRAM := go.etcd.io/etcd/server/v3
 bin/kube-%: PROGRAM = k8s.io/kubernetes/cmd/$(@F)
 bin/kubectl bin/kubelet: PROGRAM = k8s.io/kubernetes/cmd/$(@F)
 $(KUBE_PROGRAMS) $(NODE_PROGRAMS): test/controlplane/go.mod test/controlplane/go.sum
 	@mkdir -p bin
-	cd test/controlplane && $(GO) run -ldflags '$(KUBE_LDFLAGS)' -exec 'cp --remove-destination' $(PROGRAM) $(CURDIR)/$@
+	@echo "Building $@. The first build can take several minutes."
+	cd test/controlplane && $(FAST_GC) $(GO) run -ldflags '$(KUBE_LDFLAGS)' -exec 'cp --remove-destination' $(PROGRAM) $(CURDIR)/$@
 
 # The package's dependencies are the programs of a node, which the tests do not require.
 $(OLDEST_KUBE)/bin/kube-apiserver:
@@ -446,7 +518,7 @@ bin/runc: PROGRAM := github.com/opencontainers/runc
 bin/runc: export CGO_ENABLED := 1
 $(NODE_RUNTIME): test/node/programs/go.mod test/node/programs/go.sum
 	@mkdir -p bin
-	cd test/node/programs && $(GO) run -tags seccomp -ldflags '-s -w' -exec 'cp --remove-destination' $(PROGRAM) $(CURDIR)/$@
+	cd test/node/programs && $(FAST_GC) $(GO) run -tags seccomp -ldflags '-s -w' -exec 'cp --remove-destination' $(PROGRAM) $(CURDIR)/$@
 
 # The files that NODE_KUBEVIRT=1 installs on the node.
 bin/kubevirt/definition.yaml: test/node/kubevirt.sh test/node/kubevirt/go.mod test/node/kubevirt/go.sum

@@ -2,7 +2,10 @@
 # Runs tests, and then prints one line for each group that the machine could not run. With STRICT=1,
 # those tests fail instead. See internal/testutil/testneed.
 #
-#   hack/report-left-out.sh go test [ARGUMENT...]
+#   hack/report-left-out.sh COMMAND [ARGUMENT...]
+#
+# Only a test that is left out reads the report's random path. Go therefore caches the results of all
+# other packages, and runs that test as soon as the machine allows it.
 set -euo pipefail
 
 if [ "${STRICT:-}" = 1 ]; then

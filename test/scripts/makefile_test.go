@@ -1,0 +1,81 @@
+package scripts
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// runMake returns the output of make in the repository's root.
+func runMake(t *testing.T, args ...string) string {
+	t.Helper()
+	require.FileExists(t, "../../Makefile") // This also makes the file an input of the cached result.
+	cmd := exec.CommandContext(t.Context(), "make", append([]string{"--no-print-directory", "--directory=../.."}, args...)...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return string(out)
+}
+
+func variable(t *testing.T, name string) string {
+	t.Helper()
+	return strings.TrimSpace(runMake(t, "--eval=print: ; @echo '$("+name+")'", "print"))
+}
+
+func TestRunBuildsOnlyWhatItStarts(t *testing.T) {
+	t.Parallel()
+	built := func(args ...string) (programs []string) {
+		// MAKE=true disables the recursive calls, which even a dry run would make.
+		for word := range strings.FieldsSeq(runMake(t, append(args, "--dry-run", "--always-make", "MAKE=true")...)) {
+			if strings.Contains(word, "/cmd/") {
+				programs = append(programs, filepath.Base(word))
+			}
+		}
+		return programs
+	}
+	require.Equal(t, []string{"infra-apiserver", "kubectl-infra", "infra-guest"}, built("run"))
+	require.Contains(t, built("run", "ARGS=--guests=qemu"), "infra-vm")
+	require.Subset(t, built("build"), []string{"infra-controller", "infra-vm"})
+}
+
+// A renamed test would leave the quick tier unnoticed, because go test accepts a name that matches nothing.
+func TestSamplesExist(t *testing.T) {
+	t.Parallel()
+	var source strings.Builder
+	for dir := range strings.FieldsSeq(variable(t, "SAMPLE_PKGS")) {
+		files, err := filepath.Glob(filepath.Join("../..", dir, "*_test.go"))
+		require.NoError(t, err)
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			source.Write(text)
+		}
+	}
+	for name := range strings.SplitSeq(variable(t, "SAMPLE_TESTS"), "|") {
+		if !strings.Contains(source.String(), "\nfunc "+name+"(") {
+			t.Errorf("SAMPLE_TESTS names %q, which is not in SAMPLE_PKGS: update the Makefile", name)
+		}
+	}
+}
+
+func TestAPackageRequiresOnlyWhatItsTestsStart(t *testing.T) {
+	t.Parallel()
+	const script = "../../hack/test-requirements.sh"
+	require.FileExists(t, script)
+	for dir, want := range map[string]string{
+		"./internal/lifecycle": "",
+		"./test/components":    "",
+		"./internal/cmd/dev":   "bin/kubectl\n",
+		"./test/ratelimit":     "reference-pds-if-possible\n",
+		"./test/api":           "bin/kubectl\nreference-pds-if-possible\n",
+	} {
+		require.DirExists(t, filepath.Join("../..", dir))
+		out, err := exec.CommandContext(t.Context(), script, dir).CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		require.Equal(t, want, string(out), dir)
+	}
+}
