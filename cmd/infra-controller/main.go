@@ -24,7 +24,6 @@ func main() {
 // newRoot returns the root command, which stops when ctx is canceled.
 func newRoot(ctx context.Context) *cobra.Command {
 	o := controller.NewOptions()
-	var notifyTest bool
 	cmd := &cobra.Command{
 		Use:   "infra-controller",
 		Short: "Run the controllers that request, offer and host guests",
@@ -36,7 +35,7 @@ func newRoot(ctx context.Context) *cobra.Command {
 		// is being reconciled.
 		PersistentPreRun: func(*cobra.Command, []string) { klog.EnableContextualLogging(true) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if notifyTest {
+			if o.NotifyTest {
 				return o.SendTest(cmd.Context(), cmd.OutOrStdout())
 			}
 			return controller.Run(cmd.Context(), o)
@@ -44,7 +43,6 @@ func newRoot(ctx context.Context) *cobra.Command {
 	}
 	cmd.SetContext(ctx)
 	o.AddFlags(cmd.Flags())
-	cmd.Flags().BoolVar(&notifyTest, "notify-test", false, "Send a test message and a ping, and exit.")
 	units.Lenient(cmd)
 	flagsections.Use(cmd, sections)
 	return cmd

@@ -66,6 +66,8 @@ type Options struct {
 	Gateway gateway.Options
 	// Notify says where the leader reports problems.
 	Notify notifier.Receivers
+	// NotifyTest asks the command to call SendTest instead of Run.
+	NotifyTest bool
 	// Election configures leader election, which uses a Lease in the host cluster.
 	Election config.LeaderElectionConfiguration
 }
@@ -135,6 +137,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.Notify.Format, "notify-format", o.Notify.Format, "Format of the messages: text for ntfy, or json for a Slack-compatible webhook.")
 	fs.StringVar(&o.Notify.PingURLFile, "notify-ping-url-file", o.Notify.PingURLFile,
 		"Absolute path of a file with a URL that the leader requests every five minutes while it can read its state.")
+	fs.BoolVar(&o.NotifyTest, "notify-test", o.NotifyTest, "Send a test message and a ping, and exit.")
 	options.BindLeaderElectionFlags(&o.Election, fs)
 }
 
