@@ -5,6 +5,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -17,20 +18,30 @@ func main() {
 	tags := flag.String("tags", "", "The build tags, separated by commas.")
 	flag.Parse()
 
-	// With NeedDeps, the loader checks dependencies from source instead of asking the compiler for their types.
-	loaded, err := packages.Load(&packages.Config{
-		Mode:       packages.NeedName | packages.NeedImports | packages.NeedDeps | packages.NeedTypes | packages.NeedTypesSizes | packages.NeedModule,
-		Tests:      *tests,
-		BuildFlags: []string{"-tags=" + *tags},
-	}, flag.Args()...)
-	if err == nil && len(loaded) == 0 {
-		err = fmt.Errorf("no package matches %q", flag.Args())
-	}
-	if err != nil {
+	if err := check(flag.Args(), *tags, *tests); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	if packages.PrintErrors(loaded) > 0 {
-		os.Exit(1)
+}
+
+func check(patterns []string, tags string, tests bool) error {
+	// With NeedDeps, the loader checks dependencies from source instead of asking the compiler for their types.
+	loaded, err := packages.Load(&packages.Config{
+		Mode:       packages.NeedName | packages.NeedImports | packages.NeedDeps | packages.NeedTypes | packages.NeedTypesSizes | packages.NeedModule,
+		Tests:      tests,
+		BuildFlags: []string{"-tags=" + tags},
+	}, patterns...)
+	if err != nil {
+		return err
 	}
+	if len(loaded) == 0 {
+		return fmt.Errorf("no package matches %q", patterns)
+	}
+	var errs []error
+	for p := range packages.Postorder(loaded) {
+		for _, err := range p.Errors {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
 }

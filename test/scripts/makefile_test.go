@@ -47,7 +47,7 @@ func TestSamplesExist(t *testing.T) {
 	t.Parallel()
 	var source strings.Builder
 	for dir := range strings.FieldsSeq(variable(t, "SAMPLE_PKGS")) {
-		files, err := filepath.Glob(filepath.Join("../..", dir, "*_test.go"))
+		files, err := filepath.Glob("../../" + dir + "/*_test.go")
 		require.NoError(t, err)
 		for _, file := range files {
 			text, err := os.ReadFile(file)
@@ -73,7 +73,7 @@ func TestAPackageRequiresOnlyWhatItsTestsStart(t *testing.T) {
 		"./test/ratelimit":     "reference-pds-if-possible\n",
 		"./test/api":           "bin/kubectl\nreference-pds-if-possible\n",
 	} {
-		require.DirExists(t, filepath.Join("../..", dir))
+		require.DirExists(t, "../../"+dir)
 		out, err := exec.CommandContext(t.Context(), script, dir).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		require.Equal(t, want, string(out), dir)
