@@ -378,9 +378,13 @@ simulation: ## Run the seeded simulations with more schedules than the gate does
 # implementations, the PDS client's contract tests, and the process supervisor.
 RACE_PKGS = ./test/components $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/supervisor)|/cmd/infra-apiserver')
 
+# The detector has its own runtime, so every dependency is compiled again. Debug information and inlining
+# cost more than the instrumentation, which must stay because our objects pass through those packages.
+RACE_FLAGS := -race -gcflags=all=-dwarf=false $(foreach module,k8s.io/api k8s.io/client-go,-gcflags='$(module)/...=-dwarf=false -l')
+
 .PHONY: race
 race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl ## Run the tests with the race detector (PKGS=./internal/…)
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 TEST_PDS=embedded $(GO_TEST) -race -tags postgres -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 TEST_PDS=embedded $(GO_TEST) $(RACE_FLAGS) -tags postgres -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
 
 # A count instead of a duration makes a run do the same work on a busy machine.
 FUZZTIME ?= 2000x
