@@ -387,7 +387,7 @@ race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl ## Run the tests with
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 TEST_PDS=embedded $(GO_TEST) $(RACE_FLAGS) -tags postgres -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
 
 # A count instead of a duration makes a run do the same work on a busy machine.
-FUZZTIME ?= 2000x
+FUZZTIME ?= 100000x
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target with mutated inputs (PKGS=…, FUZZTIME=1m for longer)
