@@ -1,7 +1,6 @@
 package installation
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,16 +12,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
-	"go.etcd.io/raft/v3/raftpb"
 	"k8s.io/klog/v2"
 )
 
 // maxSocketPath is the longest socket path that fits into sockaddr_un on every supported system,
 // including the suffixes that etcd adds.
 const maxSocketPath = 90
-
-// campaignInterval is the interval between attempts to start the first election.
-const campaignInterval = 10 * time.Millisecond
 
 // Etcd is a running single-member etcd. It listens only on Unix sockets, so that only the current
 // user can reach it.
@@ -64,33 +59,14 @@ func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 	if e.server, err = embed.StartEtcd(config); err != nil {
 		return nil, errors.Join(explainStoreError(dir, err), e.Close())
 	}
-	if err := e.waitReady(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("etcd did not start: %w", err), e.Close())
+	select {
+	case <-e.server.Server.ReadyNotify():
+		return e, nil
+	case err = <-e.server.Err():
+	case <-ctx.Done():
+		err = context.Cause(ctx)
 	}
-	return e, nil
-}
-
-// waitReady waits until the only member has elected itself and serves requests. Raft would wait for
-// the election timeout, so waitReady sends the message that starts an election at once. The member
-// ignores this message until it has replayed its log, and after it has become the leader.
-func (e *Etcd) waitReady(ctx context.Context) error {
-	member := e.server.Server
-	id := uint64(member.MemberID())
-	retry := time.NewTicker(campaignInterval)
-	defer retry.Stop()
-	for {
-		select {
-		case <-member.ReadyNotify():
-			return nil
-		case err := <-e.server.Err():
-			return cmp.Or(err, errors.New("it has stopped"))
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-retry.C:
-			// After a failure, the election timeout still applies.
-			_ = member.Process(ctx, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &id, To: &id})
-		}
-	}
+	return nil, errors.Join(fmt.Errorf("etcd did not start: %w", err), e.Close())
 }
 
 func etcdConfig(dir string, client, peer url.URL) *embed.Config {
@@ -102,9 +78,10 @@ func etcdConfig(dir string, client, peer url.URL) *embed.Config {
 	cfg.ListenPeerUrls = []url.URL{peer}
 	cfg.AdvertisePeerUrls = []url.URL{peer}
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
-	// Each tick wakes an idle server, and the only member needs no heartbeats. The election timeout
-	// must be at least five ticks, and a longer one would raise the minimum duration of a lease.
-	cfg.TickMs, cfg.ElectionMs = 200, 1000
+	// The only member needs no heartbeats, but each tick wakes an idle server, and a start waits for up
+	// to one election timeout, which must be at least five ticks. Do not shorten that wait by sending Raft
+	// a message that starts the election: Raft can panic if it arrives while etcd replays its log.
+	cfg.TickMs, cfg.ElectionMs = 50, 250
 	// If a resource has no writes, its watch bookmarks advance only when etcd sends a progress
 	// notification.
 	cfg.WatchProgressNotifyInterval = 5 * time.Second
