@@ -181,7 +181,7 @@ test-samples: bin/kubectl
 	@$(GO_TEST_CACHED) $(TEST_FLAGS) -run '^($(SAMPLE_TESTS))$$' $(ARGS) $(SAMPLE_PKGS)
 
 .PHONY: test-rest
-test-rest: ## Run the tests that start servers, which make test leaves out
+test-rest: ## Run the remaining tests that start servers
 	@TEST_PDS=embedded $(MAKE) --no-print-directory test PKGS="$(REST_PKGS)"
 
 # verify mostly computes, so it runs beside the targets that mostly wait.
@@ -507,7 +507,7 @@ bin/kube-%: PROGRAM = k8s.io/kubernetes/cmd/$(@F)
 bin/kubectl bin/kubelet: PROGRAM = k8s.io/kubernetes/cmd/$(@F)
 $(KUBE_PROGRAMS) $(NODE_PROGRAMS): test/controlplane/go.mod test/controlplane/go.sum
 	@mkdir -p bin
-	@echo "Building $@. The first build can take several minutes."
+	@echo "Building $@ from source."
 	cd test/controlplane && $(FAST_GC) $(GO) run -ldflags '$(KUBE_LDFLAGS)' -exec 'cp --remove-destination' $(PROGRAM) $(CURDIR)/$@
 
 # The package's dependencies are the programs of a node, which the tests do not require.
