@@ -14,13 +14,15 @@ import (
 // maxLayers limits the number of nested encodings, such as gzip inside base64 inside UTF-16.
 const maxLayers = 5
 
+var errTooManyLayers = fmt.Errorf("it has more than %d layers of compression or encoding", maxLayers)
+
 func unusable(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{ErrUnusable}, args...)...)
 }
 
 // decode removes all layers of compression and encoding, and normalizes line endings.
 func (b *budget) decode(data []byte) ([]byte, error) {
-	for range maxLayers {
+	for range maxLayers + 1 { // The last pass finds plain text.
 		inner, err := b.unwrap(data)
 		if err != nil {
 			return nil, err
@@ -30,7 +32,7 @@ func (b *budget) decode(data []byte) ([]byte, error) {
 		}
 		data = inner
 	}
-	return nil, unusable("it has more than %d layers of compression or encoding", maxLayers)
+	return nil, unusable("%w", errTooManyLayers)
 }
 
 // unwrap removes one layer of compression or encoding. It returns nil if the data is plain text.

@@ -214,6 +214,15 @@ func TestEmptyUserData(t *testing.T) {
 	}
 }
 
+func TestLayersAreLimited(t *testing.T) {
+	t.Parallel()
+	for layers, want := range map[int]error{5: nil, 6: errTooManyLayers} {
+		if _, err := Parse([]byte(strings.Repeat("\ufeff", layers) + "#!/bin/sh")); !errors.Is(err, want) {
+			t.Errorf("%d layers: got %v, want %v", layers, err, want)
+		}
+	}
+}
+
 // FuzzParse checks that Parse never panics, and that a byte-order mark does not change the plan.
 func FuzzParse(f *testing.F) {
 	for _, text := range []string{everyday, gzipped(everyday), message("text/cloud-config", everyday), "#cloud-config\na: &a {<<: *a}", "#!/bin/sh"} {
@@ -225,6 +234,9 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		again, err := Parse(append([]byte("\ufeff"), data...))
+		if errors.Is(err, errTooManyLayers) { // The mark is a layer too.
+			return
+		}
 		if diff := cmp.Diff(plan, again); diff != "" || err != nil {
 			t.Errorf("%v\n%s", err, diff)
 		}
