@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-3cf82578.computecontracts.socialweb.computer
+    schema: v1alpha1-ca3680c2.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-b3eb49dc.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-5e4e477f.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-5bae0f7c.infras.socialweb.computer
+    schema: v1alpha1-308f5f99.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

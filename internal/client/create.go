@@ -21,6 +21,8 @@ const GuestContract = "guest"
 type GuestOptions struct {
 	// Image is the name of an image in the bidder's offering. If it is empty, the bidder chooses.
 	Image string
+	// Architecture and Isolation are the contract's fields of the same names.
+	Architecture, Isolation string
 	// UserData is a cloud-config or a script.
 	UserData string
 	// Bidders lists the DIDs that may host the guest. If it is empty, the installation's list applies.
@@ -35,6 +37,7 @@ type GuestOptions struct {
 func (o *GuestOptions) contract() v1alpha1.Contract {
 	c := v1alpha1.Contract{
 		Name: GuestContract, State: v1alpha1.ContractRequested, Image: o.Image, UserData: o.UserData, BidderDIDs: o.Bidders,
+		Architecture: o.Architecture, Isolation: o.Isolation,
 	}
 	if o.ReadyTimeout > 0 {
 		c.VMReadyTimeoutSec = new(int32(o.ReadyTimeout.Seconds()))

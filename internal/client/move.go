@@ -248,6 +248,10 @@ func (p *guestPair) reverted() (c *v1alpha1.Contract, fields []string) {
 		revert(&fields, "data.from", &c.Data.From, "")
 		c.Data.RestoreToken = ""
 	}
+	if compute.WrongPlatform(c.GuestSpec(), p.current) {
+		revert(&fields, "architecture", &c.Architecture, p.current.Spec.Architecture)
+		revert(&fields, "isolation", &c.Isolation, p.current.Spec.Isolation)
+	}
 	now := c.GuestSpec()
 	now.SecretsRef = p.current.Spec.SecretsRef
 	if baseline := p.current.Annotations[v1alpha1.AnnotationBaseline]; baseline != "" && !now.NeedsNewGuest(baseline, "") {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
@@ -33,6 +35,8 @@ const maxReceiptPages = 10
 // characters.
 type Offer struct {
 	Images, LargestGuest, Price string
+	// Platforms lists the different platforms of the images.
+	Platforms string
 	// ImageNames lists the images without quotes, so a caller must check them. The first is the default.
 	ImageNames []string
 	// Region is empty if the offering has no region.
@@ -95,9 +99,12 @@ func readOffer(ctx context.Context, repo *atproto.Client) (*Offer, error) {
 	} else if price.Currency != "" {
 		summary.Price = price.String()
 	}
+	platforms := sets.New[string]()
 	for _, image := range o.Images {
 		summary.ImageNames = append(summary.ImageNames, image.Name)
+		platforms.Insert(cmp.Or(market.PlatformOf(image.Architecture, image.Isolation).String(), "unknown"))
 	}
+	summary.Platforms = printable.Truncate(strings.Join(sets.List(platforms), ","), 100)
 	if o.Region != nil {
 		summary.Region = printable.Quote(*o.Region)
 	}

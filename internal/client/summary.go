@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -65,6 +66,8 @@ type GuestSummary struct {
 	Image     string                      `json:"image,omitempty"`
 	Resources v1alpha1.ComputeResources   `json:"resources,omitzero"`
 	Endpoints []v1alpha1.ContractEndpoint `json:"endpoints,omitempty"`
+	// Platform is what the guest runs on, as far as that is known.
+	Platform v1alpha1.GuestPlatform `json:"platform,omitzero"`
 	// Price is "free" or the agreed price. It is empty if no price is known.
 	Price string `json:"price,omitempty"`
 	// EndsAt is the deployment's deadline or the end that the host has announced, whichever is earlier.
@@ -146,7 +149,7 @@ func (v *guestView) summary() GuestSummary {
 	}
 	size := v.contract.Resources
 	if v.cc != nil && !isFinal(v.status.Phase) { // An edit of the contract does not change its current guest.
-		size, s.Image = v.cc.Spec.Resources, v.cc.Spec.Image
+		size, s.Image, s.Platform = v.cc.Spec.Resources, v.cc.Spec.Image, compute.Platform(v.cc)
 	}
 	if size != nil {
 		s.Resources = *size

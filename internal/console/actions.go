@@ -228,11 +228,11 @@ func (s *Server) offers(r *http.Request) (*Offers, error) {
 			warn(ctx, "some offers cannot be read: "+err.Error())
 		}
 	}
-	t := Table{Title: "Offers", Columns: []string{"Host", "Images", "Largest", "Price", "Region", "Seen", "Kept", "Failed", "DID"}, Empty: "No host with an offer is known."}
+	t := Table{Title: "Offers", Columns: []string{"Host", "Images", "Platform", "Largest", "Price", "Region", "Seen", "Kept", "Failed", "DID"}, Empty: "No host with an offer is known."}
 	var images []Image
 	for _, l := range listed {
 		if f := l.Offer; f != nil {
-			t.add(l.DID, nil, l.Name, f.Images, f.LargestGuest, f.Price, f.Region, timeText(f.RefreshedAt), f.Kept, f.Failed, l.DID)
+			t.add(l.DID, nil, l.Name, f.Images, f.Platforms, f.LargestGuest, f.Price, f.Region, timeText(f.RefreshedAt), f.Kept, f.Failed, l.DID)
 			for _, name := range f.ImageNames[:min(len(f.ImageNames), maxImages)] {
 				if text(name) == name {
 					images = append(images, Image{Name: name, Host: text(l.Name), DID: l.DID})

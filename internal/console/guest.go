@@ -231,7 +231,7 @@ func (h *hub) details(g *guest) Table {
 		data = strings.Join(g.d.Declared(g.Contract).Data.Paths, ", ")
 	}
 	for _, row := range [][2]string{
-		{"Deployment", g.d.Kind.Name + " " + g.d.Name}, {"Host", h.account(g.Host)}, {"Image", g.Image},
+		{"Deployment", g.d.Kind.Name + " " + g.d.Name}, {"Host", h.account(g.Host)}, {"Image", g.Image}, {"Platform", g.Platform.String()},
 		{"Requested size", sizeText(g.Resources.CPU, g.Resources.Memory, g.Resources.Storage)}, {"Price", g.Price}, {"Visibility", record},
 		{"Created", timeText(g.CreatedAt.Time)}, {"Deadline", ends}, {"Checks", checksText(g)}, {"Data", data}, {"Last backup", backup},
 	} {

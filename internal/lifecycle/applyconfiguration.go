@@ -36,6 +36,8 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.Compute
 	setText(&spec.Prepare, s.Prepare)
 	setText(&spec.Policy, s.Policy)
 	setText(&spec.Image, s.Image)
+	setText(&spec.Architecture, s.Architecture)
+	setText(&spec.Isolation, s.Isolation)
 	setText(&spec.PowerState, s.PowerState)
 	setText(&spec.RestartToken, s.RestartToken)
 	setText(&spec.OnPowerOff, s.OnPowerOff)

@@ -19,7 +19,8 @@ func TestApplyConfigurationHasEveryField(t *testing.T) {
 	d.Spec.Contracts = []v1alpha1.Contract{{
 		Name: "a", VMName: "vm", BidderDIDs: []string{"did:web:a.example"}, DenyBidderDIDs: []string{"did:web:b.example"},
 		SSHAuthorizedKeys: []string{"ssh-ed25519 AAAA"}, UserData: "#!/bin/sh", Policy: "prefer", PolicyArgs: []string{"x"},
-		VMReadyTimeoutSec: new(int32(7)), Image: "debian", Ports: []v1alpha1.ContractPort{{Name: "web", Port: 80}},
+		VMReadyTimeoutSec: new(int32(7)), Image: "debian", Architecture: "arm64", Isolation: "vm",
+		Ports:     []v1alpha1.ContractPort{{Name: "web", Port: 80}},
 		Resources: &v1alpha1.ComputeResources{CPU: new(resource.MustParse("2"))}, Data: &v1alpha1.ContractData{Prepare: "#!/bin/sh"},
 	}}
 	d.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "a", SecretRef: v1alpha1.SecretReference{Name: "tls"}}}

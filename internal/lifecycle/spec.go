@@ -17,7 +17,7 @@ func contractSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContract
 	spec := &v1alpha1.ComputeContractSpec{
 		VMName: c.VMName, BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs, SSHAuthorizedKeys: c.SSHAuthorizedKeys,
 		UserData: c.UserData, Policy: c.Policy, PolicyArgs: c.PolicyArgs, VMReadyTimeoutSec: c.VMReadyTimeoutSec,
-		Resources: c.Resources, Image: c.Image, Ports: c.Ports, Prepare: c.Data.Script(),
+		Resources: c.Resources, Image: c.Image, Ports: c.Ports, Prepare: c.Data.Script(), Architecture: c.Architecture, Isolation: c.Isolation,
 	}
 	for i := range d.Spec.Secrets {
 		if d.Spec.Secrets[i].Contract == c.Name {
@@ -44,6 +44,7 @@ func fingerprinted(s *v1alpha1.ComputeContractSpec) *v1alpha1.ComputeContractSpe
 		VMName: s.VMName, BidderDIDs: s.BidderDIDs, DenyBidderDIDs: s.DenyBidderDIDs, SSHAuthorizedKeys: s.SSHAuthorizedKeys,
 		UserData: s.UserData, Policy: s.Policy, PolicyArgs: s.PolicyArgs, VMReadyTimeoutSec: s.VMReadyTimeoutSec,
 		SecretsRef: s.SecretsRef, Resources: s.Resources, Image: s.Image, Ports: s.Ports, Prepare: s.Prepare,
+		Architecture: s.Architecture, Isolation: s.Isolation,
 	}
 }
 
@@ -69,7 +70,7 @@ func upToDate(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract)
 		return false
 	}
 	baseline := cmp.Or(cc.Annotations[v1alpha1.AnnotationBaseline], missingBaseline(now, cc), cc.Spec.Baseline())
-	return !now.NeedsNewGuest(baseline, cc.Status.Winner)
+	return !now.NeedsNewGuest(baseline, cc.Status.Winner) && !compute.WrongPlatform(now, cc)
 }
 
 // missingBaseline returns the value for AnnotationBaseline if a ComputeContract requires that
@@ -91,6 +92,7 @@ func missingBaseline(now *v1alpha1.ComputeContractSpec, cc *v1alpha1.ComputeCont
 		func(s *v1alpha1.ComputeContractSpec) { s.DenyBidderDIDs = nil },
 		func(s *v1alpha1.ComputeContractSpec) { s.Policy, s.PolicyArgs = "", nil },
 		func(s *v1alpha1.ComputeContractSpec) { s.VMReadyTimeoutSec = nil },
+		func(s *v1alpha1.ComputeContractSpec) { s.Architecture, s.Isolation = "", "" },
 	} {
 		for i := range candidates {
 			candidates = append(candidates, candidates[i])

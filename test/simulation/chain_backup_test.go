@@ -246,6 +246,10 @@ func (*guestSession) Ports(context.Context) (guest.Ports, error) { return guest.
 
 func (*guestSession) Require(context.Context, string) error { return nil }
 
+func (*guestSession) Architecture(context.Context) (string, error) {
+	return v1alpha1.ArchitectureAMD64, nil
+}
+
 func (s *guestSession) Backup(ctx context.Context, store transfer.Store, o transfer.BackupOptions) (result transfer.BackupResult, err error) {
 	err = s.call(ctx, "back up", func(g *disk) error {
 		switch {

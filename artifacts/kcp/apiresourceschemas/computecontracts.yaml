@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-3cf82578.computecontracts.socialweb.computer
+  name: v1alpha1-ca3680c2.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -43,6 +43,10 @@ spec:
             for release, powerState, restartToken, onPowerOff, data, backup, dataRole
             and checks.
           properties:
+            architecture:
+              description: 'architecture is the processor architecture that the guest
+                must have: amd64 or arm64.'
+              type: string
             backup:
               description: backup is the location of the backups. It is set only together
                 with data.
@@ -308,6 +312,10 @@ spec:
             image:
               description: image is the image that the guest starts from, at most
                 2048 bytes. If empty, the fulfiller uses its default image.
+              type: string
+            isolation:
+              description: isolation, if set to vm, requires a virtual machine with
+                hardware virtualization.
               type: string
             keepSeconds:
               description: keepSeconds limits how long the host keeps the disk after
@@ -769,6 +777,11 @@ spec:
                     type: string
                   type: array
                   x-kubernetes-list-type: atomic
+                architecture:
+                  description: architecture is the processor architecture of the guest's
+                    data, such as amd64. Until the guest has its data, it is that
+                    of the backup to restore. It is absent if it is unknown.
+                  type: string
                 backups:
                   description: backups lists at most 64 of the repository's backups,
                     newest first.
@@ -1046,6 +1059,18 @@ spec:
               - Releasing
               - Requesting
               type: string
+            platform:
+              description: platform is what the guest runs on, according to the accepted
+                bid. It is absent if that is unknown.
+              properties:
+                architecture:
+                  description: architecture is the processor architecture, such as
+                    amd64 or arm64.
+                  type: string
+                isolation:
+                  description: isolation is vm, emulated, container or process.
+                  type: string
+              type: object
             receipt:
               description: receipt is the record in which the bidder confirms the
                 contract.

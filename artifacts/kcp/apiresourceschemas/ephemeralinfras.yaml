@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-b3eb49dc.ephemeralinfras.socialweb.computer
+  name: v1alpha1-5e4e477f.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -284,6 +284,13 @@ spec:
                   its fields are published in the record, so use spec.secrets for
                   confidential data.
                 properties:
+                  architecture:
+                    description: 'architecture is the processor architecture that
+                      the guest must have: amd64 or arm64. It only chooses a host,
+                      so an edit replaces a guest only if that guest is known to have
+                      another one. If omitted, any architecture will do, except that
+                      data keeps its own.'
+                    type: string
                   bidderDids:
                     description: bidderDids are the accounts (DIDs) whose bids are
                       considered. If empty, all bidders that the installation allows
@@ -385,6 +392,12 @@ spec:
                     description: image is the name of the guest's image in the bidder's
                       offering, at most 2048 bytes. Defaults to the bidder's first
                       image.
+                    type: string
+                  isolation:
+                    description: isolation, if set to vm, requires a virtual machine
+                      with hardware virtualization. It only chooses a host, so an
+                      edit replaces a guest only if that guest is known to be of another
+                      kind.
                     type: string
                   keepSeconds:
                     description: keepSeconds limits how long the host keeps the disk

@@ -15,8 +15,12 @@ func init() {
 
 type MarketBid struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.market.bid"`
+	// architecture: Repeats the field of the requested image in the offering.
+	Architecture *string `json:"architecture,omitempty" cborgen:"architecture,omitempty"`
 	// createdAt: When the bid was made, according to the bidder. It is informational only.
-	CreatedAt string           `json:"createdAt" cborgen:"createdAt"`
+	CreatedAt string `json:"createdAt" cborgen:"createdAt"`
+	// isolation: Repeats the field of the requested image in the offering.
+	Isolation *string          `json:"isolation,omitempty" cborgen:"isolation,omitempty"`
 	Price     *MarketBid_Price `json:"price" cborgen:"price"`
 	// rfp: The version of the request that the bidder read.
 	Rfp *comatproto.RepoStrongRef `json:"rfp" cborgen:"rfp"`

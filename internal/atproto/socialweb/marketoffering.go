@@ -34,6 +34,10 @@ type MarketOffering struct {
 
 // MarketOffering_Image is a "image" in the computer.socialweb.market.offering schema.
 type MarketOffering_Image struct {
-	Description *string `json:"description,omitempty" cborgen:"description,omitempty"`
-	Name        string  `json:"name" cborgen:"name"`
+	// architecture: The processor architecture of guests with this image. If omitted, it is unknown.
+	Architecture *string `json:"architecture,omitempty" cborgen:"architecture,omitempty"`
+	Description  *string `json:"description,omitempty" cborgen:"description,omitempty"`
+	// isolation: What separates guests with this image from their host: a virtual machine with or without hardware virtualization, a container that shares the kernel, or a process that also shares the network. If omitted, it is unknown.
+	Isolation *string `json:"isolation,omitempty" cborgen:"isolation,omitempty"`
+	Name      string  `json:"name" cborgen:"name"`
 }

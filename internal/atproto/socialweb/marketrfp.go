@@ -15,6 +15,8 @@ func init() {
 
 type MarketRfp struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.market.rfp"`
+	// architecture: The processor architecture that a bid must state.
+	Architecture *string `json:"architecture,omitempty" cborgen:"architecture,omitempty"`
 	// authorizedKey: The only line in the authorized_keys file of the guest's root user. It is unique to this request, and is usually a certificate authority with a principal.
 	AuthorizedKey string `json:"authorizedKey" cborgen:"authorizedKey"`
 	// bidderDids: The accounts whose bids are considered. If omitted or empty, all bidders that the requester allows are considered.
@@ -25,6 +27,8 @@ type MarketRfp struct {
 	DenyBidderDids []string `json:"denyBidderDids,omitempty" cborgen:"denyBidderDids,omitempty"`
 	// image: The name of the guest's image in the bidder's offering. Defaults to the bidder's first image.
 	Image *string `json:"image,omitempty" cborgen:"image,omitempty"`
+	// isolation: 'vm' if a bid must state that isolation, and otherwise 'any'. A requester that omits the field may not know that system containers exist, so it gets no bid for one.
+	Isolation *string `json:"isolation,omitempty" cborgen:"isolation,omitempty"`
 	// keepSeconds: The longest time for which the bidder keeps the disk after the guest ends, in seconds. 0 declines keeping. If omitted, the bidder's period applies.
 	KeepSeconds *int64 `json:"keepSeconds,omitempty" cborgen:"keepSeconds,omitempty"`
 	// ports: The ports that the guest exposes in addition to SSH. Names must be unique and must not be 'ssh'.

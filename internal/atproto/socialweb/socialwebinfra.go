@@ -28,6 +28,8 @@ type Infra struct {
 //
 // The declaration of one contract of a deployment. All of its fields are public.
 type Infra_Contract struct {
+	// architecture: The processor architecture that the guest must have. It only chooses a host. If omitted, any architecture will do, except that data keeps its own.
+	Architecture *string `json:"architecture,omitempty" cborgen:"architecture,omitempty"`
 	// bidderDids: The accounts whose bids are considered, without duplicates. If omitted or empty, the contract does not restrict bidders.
 	BidderDids []string `json:"bidderDids,omitempty" cborgen:"bidderDids,omitempty"`
 	// computeKind: The kind of guest. The default is 'vm'. A contract of any other kind is not requested.
@@ -38,6 +40,8 @@ type Infra_Contract struct {
 	DenyBidderDids []string `json:"denyBidderDids,omitempty" cborgen:"denyBidderDids,omitempty"`
 	// image: The name of the guest's image in the bidder's offering. Defaults to the bidder's first image.
 	Image *string `json:"image,omitempty" cborgen:"image,omitempty"`
+	// isolation: 'vm' requires a virtual machine with hardware virtualization. It only chooses a host. If omitted, any kind of guest will do.
+	Isolation *string `json:"isolation,omitempty" cborgen:"isolation,omitempty"`
 	// keepSeconds: The longest time for which the host keeps the disk after the guest ends, in seconds. With 0, the host deletes the disk at once. The default is the host's period, or 0 in an ephemeral deployment.
 	KeepSeconds *int64 `json:"keepSeconds,omitempty" cborgen:"keepSeconds,omitempty"`
 	// name: The name of the contract, unique within the deployment: lower case letters, digits and '-', starting and ending with a letter or digit.

@@ -1162,7 +1162,11 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 20
+	fieldCount := 22
+
+	if t.Architecture == nil {
+		fieldCount--
+	}
 
 	if t.BidderDids == nil {
 		fieldCount--
@@ -1181,6 +1185,10 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 	}
 
 	if t.Image == nil {
+		fieldCount--
+	}
+
+	if t.Isolation == nil {
 		fieldCount--
 	}
 
@@ -1494,6 +1502,38 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 		}
 	}
 
+	// t.Isolation (string) (string)
+	if t.Isolation != nil {
+
+		if len("isolation") > 1000000 {
+			return xerrors.Errorf("Value in field \"isolation\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("isolation"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("isolation")); err != nil {
+			return err
+		}
+
+		if t.Isolation == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Isolation) > 1000000 {
+				return xerrors.Errorf("Value in field t.Isolation was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Isolation))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Isolation)); err != nil {
+				return err
+			}
+		}
+	}
+
 	// t.Resources (socialweb.Infra_Resources) (struct)
 	if t.Resources != nil {
 
@@ -1711,6 +1751,38 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 			}
 		}
 
+	}
+
+	// t.Architecture (string) (string)
+	if t.Architecture != nil {
+
+		if len("architecture") > 1000000 {
+			return xerrors.Errorf("Value in field \"architecture\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("architecture"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("architecture")); err != nil {
+			return err
+		}
+
+		if t.Architecture == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Architecture) > 1000000 {
+				return xerrors.Errorf("Value in field t.Architecture was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Architecture))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Architecture)); err != nil {
+				return err
+			}
+		}
 	}
 
 	// t.RestartToken (string) (string)
@@ -2088,6 +2160,27 @@ func (t *Infra_Contract) UnmarshalCBOR(r io.Reader) (err error) {
 					t.UserData = (*string)(&sval)
 				}
 			}
+			// t.Isolation (string) (string)
+		case "isolation":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Isolation = (*string)(&sval)
+				}
+			}
 			// t.Resources (socialweb.Infra_Resources) (struct)
 		case "resources":
 
@@ -2285,6 +2378,27 @@ func (t *Infra_Contract) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 
 					t.KeepSeconds = (*int64)(&extraI)
+				}
+			}
+			// t.Architecture (string) (string)
+		case "architecture":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Architecture = (*string)(&sval)
 				}
 			}
 			// t.RestartToken (string) (string)
@@ -4540,9 +4654,17 @@ func (t *MarketOffering_Image) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 2
+	fieldCount := 4
+
+	if t.Architecture == nil {
+		fieldCount--
+	}
 
 	if t.Description == nil {
+		fieldCount--
+	}
+
+	if t.Isolation == nil {
 		fieldCount--
 	}
 
@@ -4571,6 +4693,38 @@ func (t *MarketOffering_Image) MarshalCBOR(w io.Writer) error {
 	}
 	if _, err := cw.WriteString(string(t.Name)); err != nil {
 		return err
+	}
+
+	// t.Isolation (string) (string)
+	if t.Isolation != nil {
+
+		if len("isolation") > 1000000 {
+			return xerrors.Errorf("Value in field \"isolation\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("isolation"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("isolation")); err != nil {
+			return err
+		}
+
+		if t.Isolation == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Isolation) > 1000000 {
+				return xerrors.Errorf("Value in field t.Isolation was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Isolation))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Isolation)); err != nil {
+				return err
+			}
+		}
 	}
 
 	// t.Description (string) (string)
@@ -4604,6 +4758,38 @@ func (t *MarketOffering_Image) MarshalCBOR(w io.Writer) error {
 			}
 		}
 	}
+
+	// t.Architecture (string) (string)
+	if t.Architecture != nil {
+
+		if len("architecture") > 1000000 {
+			return xerrors.Errorf("Value in field \"architecture\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("architecture"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("architecture")); err != nil {
+			return err
+		}
+
+		if t.Architecture == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Architecture) > 1000000 {
+				return xerrors.Errorf("Value in field t.Architecture was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Architecture))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Architecture)); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
 }
 
@@ -4632,7 +4818,7 @@ func (t *MarketOffering_Image) UnmarshalCBOR(r io.Reader) (err error) {
 
 	n := extra
 
-	nameBuf := make([]byte, 11)
+	nameBuf := make([]byte, 12)
 	for i := uint64(0); i < n; i++ {
 		nameLen, ok, err := cbg.ReadFullStringIntoBuf(cr, nameBuf, 1000000)
 		if err != nil {
@@ -4659,6 +4845,27 @@ func (t *MarketOffering_Image) UnmarshalCBOR(r io.Reader) (err error) {
 
 				t.Name = string(sval)
 			}
+			// t.Isolation (string) (string)
+		case "isolation":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Isolation = (*string)(&sval)
+				}
+			}
 			// t.Description (string) (string)
 		case "description":
 
@@ -4678,6 +4885,27 @@ func (t *MarketOffering_Image) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 
 					t.Description = (*string)(&sval)
+				}
+			}
+			// t.Architecture (string) (string)
+		case "architecture":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Architecture = (*string)(&sval)
 				}
 			}
 
@@ -4877,7 +5105,11 @@ func (t *MarketRfp) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 11
+	fieldCount := 13
+
+	if t.Architecture == nil {
+		fieldCount--
+	}
 
 	if t.BidderDids == nil {
 		fieldCount--
@@ -4888,6 +5120,10 @@ func (t *MarketRfp) MarshalCBOR(w io.Writer) error {
 	}
 
 	if t.Image == nil {
+		fieldCount--
+	}
+
+	if t.Isolation == nil {
 		fieldCount--
 	}
 
@@ -5033,6 +5269,38 @@ func (t *MarketRfp) MarshalCBOR(w io.Writer) error {
 		return err
 	}
 
+	// t.Isolation (string) (string)
+	if t.Isolation != nil {
+
+		if len("isolation") > 1000000 {
+			return xerrors.Errorf("Value in field \"isolation\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("isolation"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("isolation")); err != nil {
+			return err
+		}
+
+		if t.Isolation == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Isolation) > 1000000 {
+				return xerrors.Errorf("Value in field t.Isolation was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Isolation))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Isolation)); err != nil {
+				return err
+			}
+		}
+	}
+
 	// t.Undeletes (atproto.RepoStrongRef) (struct)
 	if t.Undeletes != nil {
 
@@ -5118,6 +5386,38 @@ func (t *MarketRfp) MarshalCBOR(w io.Writer) error {
 			}
 		}
 
+	}
+
+	// t.Architecture (string) (string)
+	if t.Architecture != nil {
+
+		if len("architecture") > 1000000 {
+			return xerrors.Errorf("Value in field \"architecture\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("architecture"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("architecture")); err != nil {
+			return err
+		}
+
+		if t.Architecture == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Architecture) > 1000000 {
+				return xerrors.Errorf("Value in field t.Architecture was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Architecture))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Architecture)); err != nil {
+				return err
+			}
+		}
 	}
 
 	// t.AuthorizedKey (string) (string)
@@ -5357,6 +5657,27 @@ func (t *MarketRfp) UnmarshalCBOR(r io.Reader) (err error) {
 
 				t.CreatedAt = string(sval)
 			}
+			// t.Isolation (string) (string)
+		case "isolation":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Isolation = (*string)(&sval)
+				}
+			}
 			// t.Undeletes (atproto.RepoStrongRef) (struct)
 		case "undeletes":
 
@@ -5451,6 +5772,27 @@ func (t *MarketRfp) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 
 					t.KeepSeconds = (*int64)(&extraI)
+				}
+			}
+			// t.Architecture (string) (string)
+		case "architecture":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Architecture = (*string)(&sval)
 				}
 			}
 			// t.AuthorizedKey (string) (string)
@@ -5980,7 +6322,15 @@ func (t *MarketBid) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 5
+	fieldCount := 7
+
+	if t.Architecture == nil {
+		fieldCount--
+	}
+
+	if t.Isolation == nil {
+		fieldCount--
+	}
 
 	if t.Undeletes == nil {
 		fieldCount--
@@ -6064,6 +6414,38 @@ func (t *MarketBid) MarshalCBOR(w io.Writer) error {
 		return err
 	}
 
+	// t.Isolation (string) (string)
+	if t.Isolation != nil {
+
+		if len("isolation") > 1000000 {
+			return xerrors.Errorf("Value in field \"isolation\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("isolation"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("isolation")); err != nil {
+			return err
+		}
+
+		if t.Isolation == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Isolation) > 1000000 {
+				return xerrors.Errorf("Value in field t.Isolation was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Isolation))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Isolation)); err != nil {
+				return err
+			}
+		}
+	}
+
 	// t.Undeletes (atproto.RepoStrongRef) (struct)
 	if t.Undeletes != nil {
 
@@ -6080,6 +6462,38 @@ func (t *MarketBid) MarshalCBOR(w io.Writer) error {
 
 		if err := t.Undeletes.MarshalCBOR(cw); err != nil {
 			return err
+		}
+	}
+
+	// t.Architecture (string) (string)
+	if t.Architecture != nil {
+
+		if len("architecture") > 1000000 {
+			return xerrors.Errorf("Value in field \"architecture\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("architecture"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("architecture")); err != nil {
+			return err
+		}
+
+		if t.Architecture == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Architecture) > 1000000 {
+				return xerrors.Errorf("Value in field t.Architecture was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Architecture))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Architecture)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -6110,7 +6524,7 @@ func (t *MarketBid) UnmarshalCBOR(r io.Reader) (err error) {
 
 	n := extra
 
-	nameBuf := make([]byte, 9)
+	nameBuf := make([]byte, 12)
 	for i := uint64(0); i < n; i++ {
 		nameLen, ok, err := cbg.ReadFullStringIntoBuf(cr, nameBuf, 1000000)
 		if err != nil {
@@ -6188,6 +6602,27 @@ func (t *MarketBid) UnmarshalCBOR(r io.Reader) (err error) {
 
 				t.CreatedAt = string(sval)
 			}
+			// t.Isolation (string) (string)
+		case "isolation":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Isolation = (*string)(&sval)
+				}
+			}
 			// t.Undeletes (atproto.RepoStrongRef) (struct)
 		case "undeletes":
 
@@ -6207,6 +6642,27 @@ func (t *MarketBid) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 				}
 
+			}
+			// t.Architecture (string) (string)
+		case "architecture":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Architecture = (*string)(&sval)
+				}
 			}
 
 		default:

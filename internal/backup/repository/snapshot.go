@@ -49,6 +49,8 @@ type Snapshot struct {
 	Sequence int64
 	// Award is the at-uri of the guest's award. It is empty if an earlier release wrote the snapshot.
 	Award string
+	// Architecture is that of the guest that had the files, such as amd64. It is empty if it is unknown.
+	Architecture string
 	// Manifest is the JSON of the guest's Infra, which Commit stores beside the tags. It can be large, so it
 	// is empty in every snapshot that a method returns. See [Repository.Manifest].
 	Manifest    string
@@ -136,6 +138,7 @@ const (
 	tagInconsistent = "infra.inconsistent"
 	tagFrom         = "infra.from"
 	tagAward        = "infra.award"
+	tagArchitecture = "infra.architecture"
 	tagCopyOf       = "infra.copyOf"
 )
 
@@ -151,6 +154,9 @@ func (s Snapshot) encode() storedSnapshot {
 	}
 	if s.Award != "" {
 		tag(tagAward, s.Award)
+	}
+	if s.Architecture != "" {
+		tag(tagArchitecture, s.Architecture)
 	}
 	if s.Inconsistent {
 		tag(tagInconsistent, true)
@@ -187,6 +193,8 @@ func (stored storedSnapshot) decode(id format.ID) Snapshot {
 			s.AuthorizedKey = value
 		case tagAward:
 			s.Award = value
+		case tagArchitecture:
+			s.Architecture = value[:min(len(value), 32)]
 		case tagInconsistent:
 			s.Inconsistent = true
 		case tagCopyOf:

@@ -163,5 +163,5 @@ func (r *Repository) Copy(ctx context.Context, src *Repository, s Snapshot, maxS
 	if s.Kind == "" {
 		s.Kind = Manual
 	}
-	return w.commit(ctx, Snapshot{Tree: s.Tree, Paths: s.Paths, Size: s.Size, Kind: s.Kind, Inconsistent: s.Inconsistent, CopyOf: s.ID})
+	return w.commit(ctx, Snapshot{Tree: s.Tree, Paths: s.Paths, Size: s.Size, Kind: s.Kind, Inconsistent: s.Inconsistent, Architecture: s.Architecture, CopyOf: s.ID})
 }

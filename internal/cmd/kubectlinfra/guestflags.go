@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -23,14 +24,17 @@ const defaultReadyTimeout = 10 * time.Minute
 // guestFlags contains the flags that `kubectl infra run` and `kubectl infra create` share.
 type guestFlags struct {
 	sizeFlags
-	image, userData string
-	bidders         []string
-	timeout         time.Duration
-	quiet           bool
+	image, userData         string
+	architecture, isolation string
+	bidders                 []string
+	timeout                 time.Duration
+	quiet                   bool
 }
 
 func (o *guestFlags) addFlags(flags *pflag.FlagSet, timeoutHelp string) {
 	flags.StringVar(&o.image, "image", "", "Name of the image in the bidder's offering. Defaults to the bidder's first image.")
+	flags.StringVar(&o.architecture, "architecture", "", "Processor architecture that the guest must have: amd64 or arm64. By default, any will do.")
+	flags.StringVar(&o.isolation, "isolation", "", "Set to vm to require a virtual machine with hardware virtualization. By default, a container will do.")
 	o.addSizeFlags(flags, "By default, the bidder chooses.")
 	flags.StringSliceVar(&o.bidders, "bidder", nil, "Accounts (handles or DIDs) that may host the guest. Defaults to those that the installation allows.")
 	flags.StringVar(&o.userData, "user-data", "", "File with a cloud-config or a script that the guest applies at its first start.")
@@ -75,7 +79,13 @@ func (o *guestFlags) progress(s Streams) *progress { return s.newProgress(o.quie
 
 // guest returns the guest that the flags describe.
 func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (client.GuestOptions, error) {
-	guest := client.GuestOptions{Image: o.image, ReadyTimeout: o.timeout}
+	guest := client.GuestOptions{Image: o.image, Architecture: o.architecture, Isolation: o.isolation, ReadyTimeout: o.timeout}
+	if !slices.Contains([]string{"", v1alpha1.ArchitectureAMD64, v1alpha1.ArchitectureARM64}, o.architecture) {
+		return guest, usage(cmd, "invalid --architecture %q: use amd64 or arm64", o.architecture)
+	}
+	if o.isolation != "" && o.isolation != v1alpha1.IsolationVM {
+		return guest, usage(cmd, "invalid --isolation %q: use vm, or omit the flag to accept any kind of guest", o.isolation)
+	}
 	var err error
 	if guest.Bidders, err = f.clusterIdentities().ResolveAccounts(cmd.Context(), o.bidders); err != nil {
 		return guest, fmt.Errorf("--bidder %w", err)

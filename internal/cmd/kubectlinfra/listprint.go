@@ -153,7 +153,7 @@ func (p *guestPrinter) printRows(guests []client.GuestSummary) error {
 				head = append(head, "LAST BACKUP")
 			}
 			if p.output == "wide" {
-				head = append(head, "AGE", "KIND", "IMAGE", "PORTS", "MESSAGE")
+				head = append(head, "AGE", "KIND", "IMAGE", "PORTS", "PLATFORM", "MESSAGE")
 			}
 			rows = append(rows, head)
 		}
@@ -196,7 +196,7 @@ func (p *guestPrinter) cells(g *client.GuestSummary) []string {
 		return cells
 	}
 	return append(cells, duration.HumanDuration(max(now.Sub(g.CreatedAt.Time), 0)), g.Kind, cmp.Or(printable.Truncate(g.Image, 60), "default"),
-		cmp.Or(strings.Join(ports, ","), none), printable.Truncate(g.Message, 1024))
+		cmp.Or(strings.Join(ports, ","), none), cmp.Or(g.Platform.String(), unknownCell), printable.Truncate(g.Message, 1024))
 }
 
 func backupCell(now time.Time, b *client.BackupSummary) string {

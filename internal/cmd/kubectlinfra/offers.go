@@ -99,7 +99,7 @@ func (o *offerSearch) discover(ctx context.Context) error {
 // from the directory.
 func (o *offerSearch) show(ctx context.Context) error {
 	listed, skipped, failure := o.Read(ctx, o.clusterIdentities())
-	rows := [][]string{{"BIDDER", "IMAGES", "LARGEST", "PRICE", "REGION", "SEEN", "KEPT", "FAILED", "DID"}}
+	rows := [][]string{{"BIDDER", "IMAGES", "PLATFORM", "LARGEST", "PRICE", "REGION", "SEEN", "KEPT", "FAILED", "DID"}}
 	for _, l := range listed {
 		if l.Offer == nil {
 			rows = append(rows, []string{l.Name, none})
@@ -122,5 +122,5 @@ func offerCells(o *client.Offer, now time.Time) []string {
 	if !o.RefreshedAt.IsZero() {
 		seen = agoCell(now, o.RefreshedAt)
 	}
-	return []string{o.Images, o.LargestGuest, o.Price, cmp.Or(o.Region, none), seen, o.Kept, o.Failed}
+	return []string{o.Images, o.Platforms, o.LargestGuest, o.Price, cmp.Or(o.Region, none), seen, o.Kept, o.Failed}
 }

@@ -50,7 +50,9 @@ const (
 // memory is what the controller remembers about a contract. A restart loses it, which causes at most
 // an early retry, another read of the repository, or a final backup that waits longer or requires its Secret.
 type memory struct {
-	inputs inputs
+	// architecture is that of the guest, once it has been asked.
+	architecture string
+	inputs       inputs
 	// status is status.data as of the last reconcile. A difference shows that another writer has changed
 	// the status, or that the store was restored.
 	status v1alpha1.GuestDataStatus

@@ -60,6 +60,8 @@ type Guest interface {
 	Configured(ctx context.Context) (bool, error)
 	// Prepare runs the script of data.prepare unless it has run, and waits for its end.
 	Prepare(ctx context.Context, script string) (guest.Preparation, error)
+	// Architecture returns the guest's processor architecture, or "" if the guest does not tell.
+	Architecture(ctx context.Context) (string, error)
 	// Ports returns the guest's listening ports.
 	Ports(ctx context.Context) (guest.Ports, error)
 	// Require returns client.ErrAgentTooOld if the agent lacks a capability.

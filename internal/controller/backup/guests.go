@@ -78,6 +78,13 @@ func (g *sshGuest) Ports(ctx context.Context) (guest.Ports, error) {
 	return g.conn.Ports(ctx)
 }
 
+// Architecture implements Guest.
+func (g *sshGuest) Architecture(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return g.conn.Architecture(ctx)
+}
+
 // Require implements Guest.
 func (g *sshGuest) Require(ctx context.Context, capability string) error {
 	return g.conn.Require(ctx, capability)

@@ -26,9 +26,10 @@ const (
 	maxManifestBytes = 768 << 10
 )
 
-// withProvenance adds the guest's award and manifest to a snapshot. No backup fails for lack of a manifest.
+// withProvenance adds the guest's architecture, award and manifest to a snapshot. No backup fails for lack of a manifest.
 func (p *pass) withProvenance(ctx context.Context, s repository.Snapshot) repository.Snapshot {
 	a := p.c.Status.Attempt
+	s.Architecture, p.data().Architecture = p.memory.architecture, p.memory.architecture
 	s.Award = market.URI(a.DID, recovery.AwardKey(recovery.KeyOf(a)))
 	if p.Manifest != nil {
 		var err error

@@ -238,6 +238,9 @@ func (p *pass) login(ctx context.Context) (Guest, error) {
 		}
 		p.guest = guest
 	}
+	if err := p.learnArchitecture(ctx); err != nil {
+		return nil, err
+	}
 	return p.guest, nil
 }
 

@@ -26,9 +26,11 @@ func (p *pass) checkStorage(ctx context.Context) error {
 	if err := p.checkOrphan(ctx); err != nil {
 		return err
 	}
-	if _, err := p.choose(ctx, ""); err != nil {
+	chosen, err := p.choose(ctx, "")
+	if err != nil {
 		return err
 	}
+	p.data().Architecture = p.architectureOf(chosen)
 	p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonRestoring, "the backups can be read; waiting for the guest")
 	return nil
 }
@@ -171,6 +173,9 @@ func (p *pass) deliver(ctx context.Context, chosen choice, verify bool) (claim r
 		}
 		data.Restoring, data.Restored = chosen.id(), chosen.id()
 		return claim, "", nil
+	}
+	if err := p.checkArchitecture(s); err != nil {
+		return claim, "", err
 	}
 	for i, path := range s.Paths {
 		if err := v1alpha1.CheckDataPath(path, s.Paths[:i]...); err != nil {

@@ -186,7 +186,9 @@ func (s *Observed) bid() Decision {
 	if s.Bid != nil && market.Same(s.Bid.Value.Rfp, &h.RFP.Ref) {
 		return Decision{} // the bid keeps its price even if the offer has changed
 	}
-	return Decision{Bid: &socialweb.MarketBid{Rfp: &h.RFP.Ref, Price: priceOf(s.Offer), CreatedAt: s.stamp(), Undeletes: h.RFP.Value.Undeletes}}
+	bid := &socialweb.MarketBid{Rfp: &h.RFP.Ref, Price: priceOf(s.Offer), CreatedAt: s.stamp(), Undeletes: h.RFP.Value.Undeletes}
+	bid.Architecture, bid.Isolation = platformOf(s.Offer, imageOf(s.Offer, h.RFP.Value))
+	return Decision{Bid: bid}
 }
 
 // claim returns a decision to claim the award that accepts this bidder's bid. The bidder creates

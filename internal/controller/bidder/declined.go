@@ -1,6 +1,7 @@
 package bidder
 
 import (
+	"slices"
 	"sync"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -22,9 +23,10 @@ type declinedByOffer struct {
 	requests map[Key]bool
 	// changes counts the events that may have made a bid possible.
 	changes int
-	// generation, paused and guests are the values that the offer's last reconcile observed.
+	// generation, paused, platforms and guests are the values that the offer's last reconcile observed.
 	generation int64
 	paused     bool
+	platforms  []v1alpha1.ImagePlatform
 	guests     map[string]bool
 }
 
@@ -67,8 +69,8 @@ func (t *declinedRequests) changed(k Key) []Key {
 }
 
 // observe checks whether a bid may have become possible, and if so, returns the declined requests
-// to enqueue. A bid may become possible when the offer's generation changes, a guest disappears, or
-// the provider recovers.
+// to enqueue. A bid may become possible when the offer's generation or platforms change, a guest
+// disappears, or the provider recovers.
 func (t *declinedRequests) observe(k Key, o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment) []Key {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -81,8 +83,8 @@ func (t *declinedRequests) observe(k Key, o *v1alpha1.ComputeOffer, guests []*v1
 		}
 	}
 	paused := unavailableReason(o) != ""
-	same := of.generation == o.Generation && left == len(of.guests) && of.paused == paused
-	of.generation, of.paused, of.guests = o.Generation, paused, are
+	same := of.generation == o.Generation && left == len(of.guests) && of.paused == paused && slices.Equal(of.platforms, o.Status.Platforms)
+	of.generation, of.paused, of.platforms, of.guests = o.Generation, paused, o.Status.Platforms, are
 	if same {
 		return nil
 	}

@@ -34,6 +34,11 @@ func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.Marke
 		return "the request excludes this bidder"
 	case imageOf(o, rfp) == nil:
 		return "there is no such image"
+	case o.Spec.Provider == v1alpha1.ProviderContainer && rfp.Isolation == nil:
+		return "the requester may not know that containers exist"
+	}
+	if why := market.UnmetPlatform(rfp, market.PlatformOf(platformOf(o, imageOf(o, rfp)))); why != "" {
+		return why
 	}
 	return market.TooLarge(sizeOf(new(v1alpha1.GuestSize(guestsize.Effective(o.Spec.Provider, requestedSize(rfp.Size))))), sizeOf(o.Spec.LargestGuest))
 }
@@ -56,6 +61,22 @@ func imageOf(o *v1alpha1.ComputeOffer, rfp *socialweb.MarketRfp) *v1alpha1.Offer
 		}
 	}
 	return nil
+}
+
+// platformOf returns the platform that the hosting controller has reported for an image, which may be nil.
+func platformOf(o *v1alpha1.ComputeOffer, image *v1alpha1.OfferedImage) (architecture, isolation *string) {
+	for _, p := range o.Status.Platforms {
+		if image == nil || p.Image != image.Name {
+			continue
+		}
+		if p.Architecture != "" {
+			architecture = &p.Architecture
+		}
+		if p.Isolation != "" {
+			isolation = &p.Isolation
+		}
+	}
+	return architecture, isolation
 }
 
 func sizeOf(s *v1alpha1.GuestSize) *socialweb.MarketRfp_Size {

@@ -28,6 +28,16 @@ func TestUnfit(t *testing.T) {
 		"too large by default": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) {
 			o.Spec.LargestGuest = &v1alpha1.GuestSize{Memory: quantity("512Mi")}
 		}, "its largest guest has memory 512Mi, but 1Gi was requested"},
+		"a container for a released requester": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) {
+			o.Spec.Provider = v1alpha1.ProviderContainer
+		}, "the requester may not know that containers exist"},
+		"a container": {func(o *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) {
+			o.Spec.Provider, r.Isolation = v1alpha1.ProviderContainer, new("any")
+		}, ""},
+		"another architecture": {func(o *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) {
+			o.Status.Platforms = []v1alpha1.ImagePlatform{{Image: "alpine", Architecture: "arm64"}, {Image: o.Spec.Images[0].Name, Architecture: "amd64"}}
+			r.Architecture = new("arm64")
+		}, "its architecture is amd64, and the contract requires arm64"},
 		"deleted offer": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.DeletionTimestamp = &metav1.Time{} }, "the offer is being withdrawn"},
 	} {
 		o, r := anOffer(), aRequest()

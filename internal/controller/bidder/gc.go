@@ -34,6 +34,7 @@ type gcEntry struct {
 	// immediately.
 	keeps       bool
 	unavailable string
+	platforms   []v1alpha1.ImagePlatform
 	due         time.Time
 }
 
@@ -42,7 +43,7 @@ type gcEntry struct {
 func (u *gcSchedule) due(k Key, o *v1alpha1.ComputeOffer) time.Time {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if is := u.of[k]; is.generation == o.Generation && is.keeps == offersKeep(o) && is.unavailable == unavailableReason(o) {
+	if is := u.of[k]; is.generation == o.Generation && is.keeps == offersKeep(o) && is.unavailable == unavailableReason(o) && slices.Equal(is.platforms, o.Status.Platforms) {
 		return is.due
 	}
 	return time.Time{}
@@ -54,7 +55,7 @@ func (u *gcSchedule) done(k Key, o *v1alpha1.ComputeOffer, due time.Time) {
 	if u.of == nil {
 		u.of = map[Key]gcEntry{}
 	}
-	u.of[k] = gcEntry{o.Generation, offersKeep(o), unavailableReason(o), due}
+	u.of[k] = gcEntry{o.Generation, offersKeep(o), unavailableReason(o), o.Status.Platforms, due}
 }
 
 func (u *gcSchedule) forget(k Key) {

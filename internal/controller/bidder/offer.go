@@ -262,6 +262,7 @@ func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 	}
 	for _, i := range o.Spec.Images {
 		image := &socialweb.MarketOffering_Image{Name: i.Name}
+		image.Architecture, image.Isolation = platformOf(o, &i)
 		if i.Description != "" {
 			image.Description = &i.Description
 		}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/hosting/decision"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -39,7 +40,7 @@ type healthReconciler struct {
 	clock     clock.PassiveClock
 }
 
-// Reconcile updates the conditions ProviderReady and ImagesReady of an offer.
+// Reconcile updates the conditions ProviderReady and ImagesReady of an offer, and its platforms.
 func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt time.Time, err error) {
 	o := r.offer(k)
 	if o == nil {
@@ -75,6 +76,11 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 				Message: prefix + printable.Truncate(printable.Line(problem.Message), maxHealthMessage),
 			})
 		}
+	}
+	if reporter, ok := p.(provider.PlatformReporter); ok {
+		next.Status.Platforms = decision.Platforms(o, host, reporter.Platform)
+	} else if p != nil {
+		next.Status.Platforms = nil
 	}
 	if equality.Semantic.DeepEqual(next.Status, o.Status) {
 		return requeueAt, nil

@@ -110,7 +110,7 @@ func (d *decider) begin(number int32, failed []string) {
 	}
 	a.RFP.CID = r.CID
 	d.a, d.status.Attempt = a, a
-	d.status.Phase, d.status.Winner = v1alpha1.ComputeRequesting, ""
+	d.status.Phase, d.status.Winner, d.status.Platform = v1alpha1.ComputeRequesting, "", nil
 	d.status.Receipt, d.status.Endpoint, d.status.Endpoints, d.status.SSHHostKeys = nil, "", nil, nil
 	d.setProgress(v1alpha1.ReasonAsking, "")
 }

@@ -42,6 +42,9 @@ func (d *decider) choose() {
 	if w := d.pick(open); w != nil {
 		d.a.Bid = &v1alpha1.RecordReference{URI: w.Ref.Uri, CID: w.Ref.Cid}
 		d.a.AwardedAt, d.a.NoOffering, d.a.MayBeFull, d.status.Winner = d.now(), false, false, w.DID
+		if p := market.PlatformOf(w.Value.Architecture, w.Value.Isolation); p.String() != "" {
+			d.status.Platform = &p
+		}
 		for i := range d.a.Bids {
 			if b := &d.a.Bids[i]; b.Bidder != w.DID && b.Lost == "" {
 				b.Lost = "another bid was accepted"
@@ -92,7 +95,7 @@ func (d *decider) evaluate(b Bid) (price market.Price, lost string) {
 	case !market.Same(b.Value.Rfp, refOf(&d.a.RFP)):
 		return price, "it is for another request"
 	}
-	return price, cmp.Or(d.offersOtherDisk(b), d.tooExpensive(price), d.lacksFeature(b.DID))
+	return price, cmp.Or(d.offersOtherDisk(b), d.tooExpensive(price), d.lacksFeature(b.DID), d.wrongPlatform(b.Value.Architecture, b.Value.Isolation))
 }
 
 // tooExpensive returns why a price is above the limit, or "".
@@ -188,13 +191,18 @@ func (d *decider) mayBeFull(did string) bool {
 
 // unfit returns why an offering does not satisfy the contract, or "".
 func (d *decider) unfit(o *socialweb.MarketOffering) string {
-	if image := d.Contract.Spec.Image; image != "" {
-		var names []string
-		for _, i := range o.Images {
-			names = append(names, i.Name)
-		}
-		if !slices.Contains(names, image) {
-			return fmt.Sprintf("it has no image %q; it offers %s", clip(image), printable.Quote(strings.Join(names, ", ")))
+	var names []string
+	for _, i := range o.Images {
+		names = append(names, i.Name)
+	}
+	chosen := slices.Index(names, d.Contract.Spec.Image)
+	if image := d.Contract.Spec.Image; image != "" && chosen < 0 {
+		return fmt.Sprintf("it has no image %q; it offers %s", clip(image), printable.Quote(strings.Join(names, ", ")))
+	}
+	if len(o.Images) > 0 {
+		image := o.Images[max(chosen, 0)]
+		if why := d.wrongPlatform(image.Architecture, image.Isolation); why != "" {
+			return why
 		}
 	}
 	if over := market.TooLarge(recovery.RequestOf(d.Contract, d.a).Size, o.LargestGuest); over != "" {

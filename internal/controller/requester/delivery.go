@@ -51,6 +51,10 @@ func (d *decider) awaitLogin(timedOut bool) {
 		d.fail("provided an unusable guest: its host name does not resolve to a public address: " + privateRemedy)
 		return
 	}
+	if errors.Is(d.LoginErr, errWrongArchitecture) {
+		d.fail("provided an unusable guest: " + d.LoginErr.Error())
+		return
+	}
 	why := describeGuestError(d.LoginErr)
 	if timedOut {
 		d.fail(fmt.Sprintf("provided no guest within %s that can be configured: %s", d.readyTimeout(), why))

@@ -34,8 +34,10 @@ func (v sshGuests) Check(ctx context.Context, c *v1alpha1.ComputeContract) error
 		return err
 	}
 	defer func() { _ = g.Close() }() // nothing was written
-	_, err = g.Status(ctx)
-	return err
+	if _, err := g.Status(ctx); err != nil {
+		return err
+	}
+	return checkArchitecture(ctx, c, g.Architecture)
 }
 
 // Sync implements Guests.

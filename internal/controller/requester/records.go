@@ -32,7 +32,12 @@ func RecordsOf(c *v1alpha1.ComputeContract) ([]Record, error) {
 	}
 	var out []Record
 	if c.Status.Receipt == nil && a.ClosedAt == nil {
-		rfp, err := record(lexicons.MarketRFP, recovery.KeyOf(a), recovery.RequestOf(c, a))
+		request := recovery.RequestOf(c, a)
+		rfp, err := record(lexicons.MarketRFP, recovery.KeyOf(a), request)
+		if rfp.CID != a.RFP.CID { // An attempt from before the field isolation existed can still be open.
+			request.Isolation = nil
+			rfp, err = record(lexicons.MarketRFP, recovery.KeyOf(a), request)
+		}
 		if err != nil {
 			return nil, err
 		}

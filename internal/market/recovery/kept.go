@@ -144,6 +144,7 @@ func contractOf(rfp *socialweb.MarketRfp) v1alpha1.Contract {
 	spec := specOf(rfp)
 	return v1alpha1.Contract{
 		BidderDIDs: spec.BidderDIDs, Image: spec.Image, Resources: spec.Resources, Ports: spec.Ports, KeepSeconds: spec.KeepSeconds,
+		Architecture: spec.Architecture, Isolation: spec.Isolation,
 		OnPowerOff: v1alpha1.PowerOffStop,
 	}
 }

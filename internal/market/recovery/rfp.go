@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -22,7 +23,10 @@ const maxDenied = 64
 func RequestOf(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) *socialweb.MarketRfp {
 	r := &socialweb.MarketRfp{
 		AuthorizedKey: a.AuthorizedKey, ReadyWithinSeconds: int64(a.ReadyWithinSeconds), CreatedAt: a.StartedAt.UTC().Format(time.RFC3339),
-		BidderDids: c.Spec.BidderDIDs, DenyBidderDids: denied(c, a),
+		BidderDids: c.Spec.BidderDIDs, DenyBidderDids: denied(c, a), Isolation: new(cmp.Or(c.Spec.Isolation, market.AnyIsolation)),
+	}
+	if c.Spec.Architecture != "" {
+		r.Architecture = &c.Spec.Architecture
 	}
 	if c.Spec.KeepSeconds != nil {
 		r.KeepSeconds = new(int64(*c.Spec.KeepSeconds))
@@ -65,6 +69,12 @@ func denied(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) []string {
 // specOf is the inverse of RequestOf for the fields that describe the guest.
 func specOf(rfp *socialweb.MarketRfp) v1alpha1.ComputeContractSpec {
 	spec := v1alpha1.ComputeContractSpec{BidderDIDs: rfp.BidderDids, Image: ptr.Deref(rfp.Image, "")}
+	if architecture := ptr.Deref(rfp.Architecture, ""); architecture == v1alpha1.ArchitectureAMD64 || architecture == v1alpha1.ArchitectureARM64 {
+		spec.Architecture = architecture
+	}
+	if ptr.Deref(rfp.Isolation, "") == v1alpha1.IsolationVM {
+		spec.Isolation = v1alpha1.IsolationVM
+	}
 	if rfp.KeepSeconds != nil {
 		spec.KeepSeconds = new(int32(*rfp.KeepSeconds))
 	}

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // ParseToleration parses a toleration in the syntax of kubectl taint: KEY[=VALUE][:EFFECT]. If the
@@ -41,4 +44,14 @@ func (p *Provider) storageClass() *string {
 		return nil
 	}
 	return new(p.config.StorageClass)
+}
+
+// Platform implements provider.PlatformReporter. A cluster can mix architectures, so the provider knows
+// the guests' architecture only if the node selector names it.
+func (p *Provider) Platform(image string) provider.Platform {
+	platform := provider.Platform{Architecture: p.config.NodeSelector[corev1.LabelArchStable], Isolation: provider.IsolationContainer}
+	if isMachineImage(cmp.Or(image, p.config.Image)) {
+		platform.Isolation = provider.IsolationVM
+	}
+	return platform
 }

@@ -78,6 +78,9 @@ func (s *sandbox) Check(ctx context.Context) error {
 // Prepare implements supervisor.Kind.
 func (*sandbox) Prepare(context.Context, string) error { return nil }
 
+// Isolation implements supervisor.Kind.
+func (*sandbox) Isolation() string { return provider.IsolationProcess }
+
 // OwnPorts implements supervisor.Kind.
 func (*sandbox) OwnPorts() bool { return false }
 

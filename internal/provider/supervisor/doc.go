@@ -1,5 +1,6 @@
 // Package supervisor implements provider.Provider for guests that run as processes on this host. A [Kind]
-// supplies the process: package local runs the agent in a sandbox, and package qemu runs a virtual machine.
+// supplies the process: package local runs the agent in a sandbox, package qemu runs a virtual machine, and
+// package container runs a system container.
 //
 // A deployment's state is stored next to its guests, so it is lost only if the guests are lost too:
 //

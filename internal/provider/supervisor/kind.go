@@ -27,6 +27,8 @@ type Kind interface {
 	// public host key. The other report is state/end.json, which is written when the guest powers
 	// itself off. Package guest defines that file.
 	Command(g *Guest) []string
+	// Isolation returns provider.Platform.Isolation for new guests.
+	Isolation() string
 	// OwnPorts reports whether each guest has its own network ports. If so, each of those ports
 	// requires a port on the host. Otherwise the guests share the host's network.
 	OwnPorts() bool

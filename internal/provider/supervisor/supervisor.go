@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -86,7 +87,7 @@ func New(k Kind, c Config) (*Provider, error) {
 		return nil, errors.New("the provider requires a directory")
 	}
 	if !havePidfd {
-		return nil, errors.New("the local and qemu providers require Linux")
+		return nil, errors.New("the providers local, qemu and container require Linux")
 	}
 	var err error
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
@@ -134,6 +135,11 @@ func (p *Provider) background(f func()) {
 
 // Plan implements provider.Provider.
 func (p *Provider) Plan(d *provider.Deployment) (*provider.Plan, error) { return p.kind.Plan(d) }
+
+// Platform implements provider.PlatformReporter. Guests have the host's architecture.
+func (p *Provider) Platform(string) provider.Platform {
+	return provider.Platform{Architecture: runtime.GOARCH, Isolation: p.kind.Isolation()}
+}
 
 // OwnDisk implements provider.Provider.
 func (*Provider) OwnDisk() bool { return true }

@@ -116,7 +116,8 @@ func (w Warner) replaces(ctx context.Context, old, updated *deployment, status s
 	}
 	was, is := old.guestSpec(status.Name), updated.guestSpec(status.Name)
 	edited := is.NeedsNewGuest(was.Baseline(), status.Winner)
-	if !edited && old.requested(status.Name).Replace == socialweb.ReplaceOnChange {
+	placed := is.Architecture != was.Architecture || is.Isolation != was.Isolation
+	if !edited && !placed && old.requested(status.Name).Replace == socialweb.ReplaceOnChange {
 		return false
 	}
 	stored, ok := w.get(ctx, "computecontracts", computeContract, "").(*socialweb.ComputeContract)
@@ -128,7 +129,7 @@ func (w Warner) replaces(ctx context.Context, old, updated *deployment, status s
 		is.SecretsRef = nil // An adopted guest ignores its Secret.
 	}
 	// An edit that reverts an earlier one cancels the replacement.
-	return is.NeedsNewGuest(cmp.Or(c.Annotations[v1alpha1.AnnotationBaseline], c.Spec.Baseline()), status.Winner)
+	return is.NeedsNewGuest(cmp.Or(c.Annotations[v1alpha1.AnnotationBaseline], c.Spec.Baseline()), status.Winner) || compute.WrongPlatform(is, &c)
 }
 
 // guestSpec returns the ComputeContract spec that describes the guest of a requested contract.

@@ -168,6 +168,8 @@ type ComputeOfferStatus struct {
 	// reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The
 	// name is empty if the provider's disks are on no particular host.
 	ReportedBy map[string]string
+	// platforms describes what the guests of each image run on. The hosting controller writes it.
+	Platforms []ImagePlatform
 }
 
 // RecordReference identifies a specific version of a record.
@@ -176,4 +178,20 @@ type RecordReference struct {
 	URI string
 	// cid is the content identifier of the record.
 	CID string
+}
+
+// ImagePlatform describes what the guests of an offered image run on.
+type ImagePlatform struct {
+	// image is a name in spec.images.
+	Image string
+	// architecture is the processor architecture, such as amd64 or arm64. It is omitted if it is unknown,
+	// or if the hosts of the offer differ in it.
+	Architecture string
+	// isolation is vm, emulated, container or process. It is omitted in the same cases.
+	Isolation string
+	// host is the host that has reported the platform. It is omitted if hosts disagree, or if the
+	// provider's disks are on no particular host.
+	Host string
+	// observedGeneration is the metadata.generation for which the platform was reported.
+	ObservedGeneration int64
 }

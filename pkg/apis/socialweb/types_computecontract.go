@@ -84,6 +84,10 @@ type ComputeContractSpec struct {
 	// image is the image that the guest starts from, at most 2048 bytes. If empty, the fulfiller uses its
 	// default image.
 	Image string
+	// architecture is the processor architecture that the guest must have: amd64 or arm64.
+	Architecture string
+	// isolation, if set to vm, requires a virtual machine with hardware virtualization.
+	Isolation string
 	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
 	// unique. Each port is reachable at the endpoint with the same name.
 	Ports []ContractPort
@@ -186,6 +190,8 @@ type ComputeContractStatus struct {
 	// keptUntil is when the host deletes the disk of the ended guest. Until the host has confirmed the
 	// end, it is derived from keepSeconds. It is absent if the host keeps no disk.
 	KeptUntil *metav1.Time
+	// platform is what the guest runs on, according to the accepted bid. It is absent if that is unknown.
+	Platform *GuestPlatform
 }
 
 // ContractReceipt is the record in which a bidder confirms a contract.
@@ -194,4 +200,12 @@ type ContractReceipt struct {
 	URI string
 	// cid is the content identifier of the confirmed version of the record.
 	CID string
+}
+
+// GuestPlatform describes what a guest runs on. An omitted field is unknown.
+type GuestPlatform struct {
+	// architecture is the processor architecture, such as amd64 or arm64.
+	Architecture string
+	// isolation is vm, emulated, container or process.
+	Isolation string
 }

@@ -87,6 +87,13 @@ type Contract struct {
 	// image is the name of the guest's image in the bidder's offering, at most 2048 bytes. Defaults to the
 	// bidder's first image.
 	Image string
+	// architecture is the processor architecture that the guest must have: amd64 or arm64. It only chooses
+	// a host, so an edit replaces a guest only if that guest is known to have another one. If omitted, any
+	// architecture will do, except that data keeps its own.
+	Architecture string
+	// isolation, if set to vm, requires a virtual machine with hardware virtualization. It only chooses a
+	// host, so an edit replaces a guest only if that guest is known to be of another kind.
+	Isolation string
 	// replace controls when the guest is replaced. The new guest starts with a new disk, into which
 	// the contract's data is restored. The default, Never, disables replacement. OnFailure replaces
 	// the guest after a failure, such as a drained host. It does so at most once every 10 minutes.

@@ -154,6 +154,9 @@ type GuestDataStatus struct {
 	// takenPorts lists at most 256 TCP ports that a Standby guest cannot use, because it shares its
 	// network with other processes.
 	TakenPorts []int32
+	// architecture is the processor architecture of the guest's data, such as amd64. Until the guest has
+	// its data, it is that of the backup to restore. It is absent if it is unknown.
+	Architecture string
 }
 
 // BackupRequestResult is the outcome of a backup or claim that an annotation requested.

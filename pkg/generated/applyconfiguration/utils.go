@@ -96,6 +96,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.GuestDataStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("GuestLoss"):
 		return &socialwebv1alpha1.GuestLossApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("GuestPlatform"):
+		return &socialwebv1alpha1.GuestPlatformApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("GuestStatus"):
 		return &socialwebv1alpha1.GuestStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("HTTPGetCheck"):

@@ -82,6 +82,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		v1alpha1.GuestEndpoint{}.OpenAPIModelName():                         schema_pkg_apis_hosting_v1alpha1_GuestEndpoint(ref),
 		v1alpha1.GuestSize{}.OpenAPIModelName():                             schema_pkg_apis_hosting_v1alpha1_GuestSize(ref),
 		v1alpha1.GuestStatus{}.OpenAPIModelName():                           schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref),
+		v1alpha1.ImagePlatform{}.OpenAPIModelName():                         schema_pkg_apis_hosting_v1alpha1_ImagePlatform(ref),
 		v1alpha1.KeptDisk{}.OpenAPIModelName():                              schema_pkg_apis_hosting_v1alpha1_KeptDisk(ref),
 		v1alpha1.KeptDisksStatus{}.OpenAPIModelName():                       schema_pkg_apis_hosting_v1alpha1_KeptDisksStatus(ref),
 		v1alpha1.ManagedDeployment{}.OpenAPIModelName():                     schema_pkg_apis_hosting_v1alpha1_ManagedDeployment(ref),
@@ -152,6 +153,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_ExecutorClaim(ref),
 		socialwebv1alpha1.GuestDataStatus{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref),
 		socialwebv1alpha1.GuestLoss{}.OpenAPIModelName():                    schema_pkg_apis_socialweb_v1alpha1_GuestLoss(ref),
+		socialwebv1alpha1.GuestPlatform{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_GuestPlatform(ref),
 		socialwebv1alpha1.GuestStatus{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_GuestStatus(ref),
 		socialwebv1alpha1.HTTPGetCheck{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_HTTPGetCheck(ref),
 		socialwebv1alpha1.HTTPHeader{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_HTTPHeader(ref),
@@ -3190,11 +3192,32 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 							},
 						},
 					},
+					"platforms": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"image",
+								},
+								"x-kubernetes-list-type": "map",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "platforms describes what the guests of each image run on. The hosting controller writes it.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(v1alpha1.ImagePlatform{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1alpha1.KeptDisksStatus{}.OpenAPIModelName(), v1alpha1.RecordReference{}.OpenAPIModelName(), v1alpha1.WarmPoolStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1alpha1.ImagePlatform{}.OpenAPIModelName(), v1alpha1.KeptDisksStatus{}.OpenAPIModelName(), v1alpha1.RecordReference{}.OpenAPIModelName(), v1alpha1.WarmPoolStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -3438,6 +3461,56 @@ func schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref common.ReferenceCallback) 
 		},
 		Dependencies: []string{
 			resource.Quantity{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), v1alpha1.GuestEndpoint{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_hosting_v1alpha1_ImagePlatform(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "ImagePlatform describes what the guests of an offered image run on.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"image": {
+						SchemaProps: spec.SchemaProps{
+							Description: "image is a name in spec.images.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"architecture": {
+						SchemaProps: spec.SchemaProps{
+							Description: "architecture is the processor architecture, such as amd64 or arm64. It is omitted if it is unknown, or if the hosts of the offer differ in it.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"isolation": {
+						SchemaProps: spec.SchemaProps{
+							Description: "isolation is vm, emulated, container or process. It is omitted in the same cases.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"host": {
+						SchemaProps: spec.SchemaProps{
+							Description: "host is the host that has reported the platform. It is omitted if hosts disagree, or if the provider's disks are on no particular host.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"observedGeneration": {
+						SchemaProps: spec.SchemaProps{
+							Description: "observedGeneration is the metadata.generation for which the platform was reported.",
+							Type:        []string{"integer"},
+							Format:      "int64",
+						},
+					},
+				},
+				Required: []string{"image"},
+			},
+		},
 	}
 }
 
@@ -5646,6 +5719,20 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 							Format:      "",
 						},
 					},
+					"architecture": {
+						SchemaProps: spec.SchemaProps{
+							Description: "architecture is the processor architecture that the guest must have: amd64 or arm64.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"isolation": {
+						SchemaProps: spec.SchemaProps{
+							Description: "isolation, if set to vm, requires a virtual machine with hardware virtualization.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
 					"ports": {
 						VendorExtensible: spec.VendorExtensible{
 							Extensions: spec.Extensions{
@@ -5953,11 +6040,17 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
+					"platform": {
+						SchemaProps: spec.SchemaProps{
+							Description: "platform is what the guest runs on, according to the accepted bid. It is absent if that is unknown.",
+							Ref:         ref(socialwebv1alpha1.GuestPlatform{}.OpenAPIModelName()),
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractAttempt{}.OpenAPIModelName(), socialwebv1alpha1.ContractEndpoint{}.OpenAPIModelName(), socialwebv1alpha1.ContractReceipt{}.OpenAPIModelName(), socialwebv1alpha1.GuestDataStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractAttempt{}.OpenAPIModelName(), socialwebv1alpha1.ContractEndpoint{}.OpenAPIModelName(), socialwebv1alpha1.ContractReceipt{}.OpenAPIModelName(), socialwebv1alpha1.GuestDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestPlatform{}.OpenAPIModelName()},
 	}
 }
 
@@ -6212,6 +6305,20 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					"image": {
 						SchemaProps: spec.SchemaProps{
 							Description: "image is the name of the guest's image in the bidder's offering, at most 2048 bytes. Defaults to the bidder's first image.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"architecture": {
+						SchemaProps: spec.SchemaProps{
+							Description: "architecture is the processor architecture that the guest must have: amd64 or arm64. It only chooses a host, so an edit replaces a guest only if that guest is known to have another one. If omitted, any architecture will do, except that data keeps its own.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"isolation": {
+						SchemaProps: spec.SchemaProps{
+							Description: "isolation, if set to vm, requires a virtual machine with hardware virtualization. It only chooses a host, so an edit replaces a guest only if that guest is known to be of another kind.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -8118,6 +8225,13 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref common.ReferenceCall
 							},
 						},
 					},
+					"architecture": {
+						SchemaProps: spec.SchemaProps{
+							Description: "architecture is the processor architecture of the guest's data, such as amd64. Until the guest has its data, it is that of the backup to restore. It is absent if it is unknown.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
 				},
 			},
 		},
@@ -8181,6 +8295,33 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestLoss(ref common.ReferenceCallback) 
 		},
 		Dependencies: []string{
 			v1.Time{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_GuestPlatform(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "GuestPlatform describes what a guest runs on. An omitted field is unknown.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"architecture": {
+						SchemaProps: spec.SchemaProps{
+							Description: "architecture is the processor architecture, such as amd64 or arm64.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"isolation": {
+						SchemaProps: spec.SchemaProps{
+							Description: "isolation is vm, emulated, container or process.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+			},
+		},
 	}
 }
 

@@ -35,6 +35,8 @@ func (s *Storage) Locate(context.Context, string, *v1alpha1.SecretReference) (st
 
 // Guest implements backup.Guest. Each declared path is one file. A Guest is not safe for concurrent use.
 type Guest struct {
+	// Machine is the guest's architecture.
+	Machine string
 	// Files maps each path to its content.
 	Files map[string]string
 	// HasUserData is true once the guest is configured.
@@ -80,6 +82,9 @@ func (g *Guest) Prepare(ctx context.Context, _ string) (guest.Preparation, error
 func (g *Guest) Ports(ctx context.Context) (guest.Ports, error) {
 	return g.Listening, g.before(ctx, "Ports")
 }
+
+// Architecture implements backup.Guest.
+func (g *Guest) Architecture(context.Context) (string, error) { return g.Machine, nil }
 
 // Require implements backup.Guest.
 func (g *Guest) Require(ctx context.Context, _ string) error { return g.before(ctx, "Require") }

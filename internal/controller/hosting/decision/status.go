@@ -164,7 +164,7 @@ var remedies = map[string]string{
 	provider.CodeDiskNotKept:           "the provider keeps no such disk for this tenant, because its period has passed, it was deleted, or another guest has it: run `kubectl infra kept-disks` to list the kept disks",
 	provider.CodeLedgerAhead:           "the provider's ledger is newer than this object, as after a restore, so no guest is changed, restarted or removed: run `kubectl infra rebuild NAME` to take the spec from the ledger",
 	provider.CodeLedgerMissing:         "the provider cannot find its ledger, so no guest is created or deleted: mount the guests' volume, or check the controller's directory or namespace; if the disks are permanently lost, delete the ManagedDeployments that had them and remove their finalizers",
-	provider.CodeProviderUnknown:       "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
+	provider.CodeProviderUnknown:       "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir, --container-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
 	provider.CodeHostLost:              "the host of the guests has not applied the latest change: check that its hosting controller is running",
 	provider.CodeImageUnknown:          "the provider has no such image: choose an available image, or run the hosting controller with -v=2 to log the failed lookup",
 	provider.CodeImageDownloading:      "the provider is preparing the image: wait until it has been copied to the cache",

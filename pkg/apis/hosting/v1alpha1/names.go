@@ -63,6 +63,10 @@ const ConditionBooted = "Booted"
 // isolation mechanism, such as KVM. Otherwise the condition is absent.
 const ConditionIsolated = "Isolated"
 
+// ProviderContainer is the name of the provider whose guests are system containers. They share the host's
+// kernel, so an offer with this provider must list each requester by its DID.
+const ProviderContainer = "container"
+
 // ConditionWarmPoolReady is True while all guests in the spec.warmPool of a ComputeOffer are ready. It is
 // absent if the offer has no pool.
 const ConditionWarmPoolReady = "WarmPoolReady"

@@ -226,6 +226,11 @@ type ComputeOfferStatus struct {
 	// name is empty if the provider's disks are on no particular host.
 	// +optional
 	ReportedBy map[string]string `json:"reportedBy,omitempty"`
+	// platforms describes what the guests of each image run on. The hosting controller writes it.
+	// +optional
+	// +listType=map
+	// +listMapKey=image
+	Platforms []ImagePlatform `json:"platforms,omitempty"`
 }
 
 // RecordReference identifies a specific version of a record.
@@ -236,4 +241,25 @@ type RecordReference struct {
 	// cid is the content identifier of the record.
 	// +optional
 	CID string `json:"cid,omitempty"`
+}
+
+// ImagePlatform describes what the guests of an offered image run on.
+type ImagePlatform struct {
+	// image is a name in spec.images.
+	// +required
+	Image string `json:"image"`
+	// architecture is the processor architecture, such as amd64 or arm64. It is omitted if it is unknown,
+	// or if the hosts of the offer differ in it.
+	// +optional
+	Architecture string `json:"architecture,omitempty"`
+	// isolation is vm, emulated, container or process. It is omitted in the same cases.
+	// +optional
+	Isolation string `json:"isolation,omitempty"`
+	// host is the host that has reported the platform. It is omitted if hosts disagree, or if the
+	// provider's disks are on no particular host.
+	// +optional
+	Host string `json:"host,omitempty"`
+	// observedGeneration is the metadata.generation for which the platform was reported.
+	// +optional
+	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 }

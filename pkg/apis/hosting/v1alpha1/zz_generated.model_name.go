@@ -51,6 +51,11 @@ func (in GuestStatus) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in ImagePlatform) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.ImagePlatform"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in KeptDisk) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.KeptDisk"
 }

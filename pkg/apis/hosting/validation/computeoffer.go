@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
@@ -94,6 +95,12 @@ func validateComputeOfferSpec(spec *hosting.ComputeOfferSpec, path *field.Path) 
 		errs = append(errs, validateAddress(spec.Address, path.Child("address"))...)
 	}
 	errs = append(errs, validateRequesters(spec.Requesters, path.Child("requesters"))...)
+	for i, requester := range spec.Requesters {
+		if spec.Provider == v1alpha1.ProviderContainer && (requester == "*" || requester == VouchedRequesters) {
+			errs = append(errs, field.Invalid(path.Child("requesters").Index(i), requester,
+				"containers share the host's kernel, so they suit only accounts that you trust: list each account by its DID, or use the provider qemu"))
+		}
+	}
 	errs = append(errs, validateRange(spec.GuestsPerRequester, 1, MaxGuestsPerRequester, path.Child("guestsPerRequester"))...)
 	if d := spec.Drain; d != nil {
 		if d.At.IsZero() {

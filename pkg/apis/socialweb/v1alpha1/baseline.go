@@ -23,11 +23,12 @@ func (c *Contract) NeedsNewGuest(old *Contract, host string) bool {
 }
 
 // GuestSpec returns a ComputeContractSpec that contains the fields of the contract that are needed
-// to compute a Baseline.
+// to compute a Baseline, and those that choose a platform.
 func (c *Contract) GuestSpec() *ComputeContractSpec {
 	return &ComputeContractSpec{
 		VMName: c.VMName, BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs, SSHAuthorizedKeys: c.SSHAuthorizedKeys,
 		UserData: c.UserData, Resources: c.Resources, Image: c.Image, Ports: c.Ports, Prepare: c.Data.Script(),
+		Architecture: c.Architecture, Isolation: c.Isolation,
 	}
 }
 

@@ -106,6 +106,12 @@ type ComputeContractSpec struct {
 	// default image.
 	// +optional
 	Image string `json:"image,omitempty"`
+	// architecture is the processor architecture that the guest must have: amd64 or arm64.
+	// +optional
+	Architecture string `json:"architecture,omitempty"`
+	// isolation, if set to vm, requires a virtual machine with hardware virtualization.
+	// +optional
+	Isolation string `json:"isolation,omitempty"`
 	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
 	// unique. Each port is reachable at the endpoint with the same name.
 	// +optional
@@ -254,6 +260,9 @@ type ComputeContractStatus struct {
 	// end, it is derived from keepSeconds. It is absent if the host keeps no disk.
 	// +optional
 	KeptUntil *metav1.Time `json:"keptUntil,omitempty"`
+	// platform is what the guest runs on, according to the accepted bid. It is absent if that is unknown.
+	// +optional
+	Platform *GuestPlatform `json:"platform,omitempty"`
 }
 
 // ContractReceipt is the record in which a bidder confirms a contract.
@@ -264,4 +273,14 @@ type ContractReceipt struct {
 	// cid is the content identifier of the confirmed version of the record.
 	// +optional
 	CID string `json:"cid,omitempty"`
+}
+
+// GuestPlatform describes what a guest runs on. An omitted field is unknown.
+type GuestPlatform struct {
+	// architecture is the processor architecture, such as amd64 or arm64.
+	// +optional
+	Architecture string `json:"architecture,omitempty"`
+	// isolation is vm, emulated, container or process.
+	// +optional
+	Isolation string `json:"isolation,omitempty"`
 }

@@ -106,6 +106,15 @@ type Contract struct {
 	// bidder's first image.
 	// +optional
 	Image string `json:"image,omitempty"`
+	// architecture is the processor architecture that the guest must have: amd64 or arm64. It only chooses
+	// a host, so an edit replaces a guest only if that guest is known to have another one. If omitted, any
+	// architecture will do, except that data keeps its own.
+	// +optional
+	Architecture string `json:"architecture,omitempty"`
+	// isolation, if set to vm, requires a virtual machine with hardware virtualization. It only chooses a
+	// host, so an edit replaces a guest only if that guest is known to be of another kind.
+	// +optional
+	Isolation string `json:"isolation,omitempty"`
 	// replace controls when the guest is replaced. The new guest starts with a new disk, into which
 	// the contract's data is restored. The default, Never, disables replacement. OnFailure replaces
 	// the guest after a failure, such as a drained host. It does so at most once every 10 minutes.

@@ -206,6 +206,10 @@ type GuestDataStatus struct {
 	// +optional
 	// +listType=atomic
 	TakenPorts []int32 `json:"takenPorts,omitempty"`
+	// architecture is the processor architecture of the guest's data, such as amd64. Until the guest has
+	// its data, it is that of the backup to restore. It is absent if it is unknown.
+	// +optional
+	Architecture string `json:"architecture,omitempty"`
 }
 
 // BackupRequestResult is the outcome of a backup or claim that an annotation requested.

@@ -236,6 +236,11 @@ func (in GuestLoss) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in GuestPlatform) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestPlatform"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in GuestStatus) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus"
 }

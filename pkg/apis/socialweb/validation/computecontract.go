@@ -66,6 +66,8 @@ func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField 
 		{name: "secretsRef", now: now.SecretsRef, was: was.SecretsRef},
 		{name: "resources", now: now.Resources, was: was.Resources},
 		{name: "image", now: now.Image, was: was.Image},
+		{name: "architecture", now: now.Architecture, was: was.Architecture},
+		{name: "isolation", now: now.Isolation, was: was.Isolation},
 		{name: "ports", now: now.Ports, was: was.Ports},
 		{name: "keepSeconds", now: now.KeepSeconds, was: was.KeepSeconds},
 		{name: "ttlSecondsAfterFinished", now: now.TTLSecondsAfterFinished, was: was.TTLSecondsAfterFinished},
@@ -99,6 +101,7 @@ func requestOf(spec *socialweb.ComputeContractSpec) *socialweb.Contract {
 		SSHAuthorizedKeys: spec.SSHAuthorizedKeys, UserData: spec.UserData,
 		Policy: spec.Policy, PolicyArgs: spec.PolicyArgs, VMReadyTimeoutSec: spec.VMReadyTimeoutSec,
 		Resources: spec.Resources, Image: spec.Image, Ports: spec.Ports, KeepSeconds: spec.KeepSeconds,
+		Architecture: spec.Architecture, Isolation: spec.Isolation,
 		PowerState: spec.PowerState, RestartToken: spec.RestartToken, OnPowerOff: spec.OnPowerOff,
 	}
 }

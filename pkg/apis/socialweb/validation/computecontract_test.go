@@ -113,6 +113,8 @@ func TestValidateComputeContractUpdate(t *testing.T) {
 		{"secretsRef", nil, func(s *spec) { s.SecretsRef = nil }, "spec.secretsRef"},
 		{"resources", nil, func(s *spec) { s.Resources.CPU = nil }, "spec.resources"},
 		{"image", nil, func(s *spec) { s.Image = "x" }, "spec.image"},
+		{"architecture", nil, func(s *spec) { s.Architecture = "arm64" }, "spec.architecture"},
+		{"isolation", nil, func(s *spec) { s.Isolation = "vm" }, "spec.isolation"},
 		{"ports", nil, func(s *spec) { s.Ports = []socialweb.ContractPort{{Name: "web", Port: 80}} }, "spec.ports"},
 		{"ttlSecondsAfterFinished", nil, func(s *spec) { s.TTLSecondsAfterFinished = nil }, "spec.ttlSecondsAfterFinished"},
 		{"keepSeconds", nil, func(s *spec) { s.KeepSeconds = &other }, "spec.keepSeconds"},

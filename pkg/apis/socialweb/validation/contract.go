@@ -4,6 +4,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // contractStates are the states that a contract may be in.
@@ -46,6 +47,12 @@ func validateRequest(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	}
 	errs = append(errs, validateResources(c.Resources, path.Child("resources"))...)
 	errs = append(errs, validateLength(c.Image, MaxImage, path.Child("image"))...)
+	if c.Architecture != "" {
+		errs = append(errs, validateEnum(c.Architecture, []string{v1alpha1.ArchitectureAMD64, v1alpha1.ArchitectureARM64}, path.Child("architecture"))...)
+	}
+	if c.Isolation != "" {
+		errs = append(errs, validateEnum(c.Isolation, []string{v1alpha1.IsolationVM}, path.Child("isolation"))...)
+	}
 	errs = append(errs, validateContractPower(c, path)...)
 	return append(errs, validatePorts(c.Ports, path.Child("ports"))...)
 }

@@ -24,6 +24,8 @@ type wireContract struct {
 	PolicyArgs        []string `json:"policyArgs,omitempty"`
 	VMReadyTimeoutSec *int32   `json:"vmReadyTimeoutSec,omitempty"`
 	Image             string   `json:"image,omitempty"`
+	Architecture      string   `json:"architecture,omitempty"`
+	Isolation         string   `json:"isolation,omitempty"`
 	Replace           string   `json:"replace,omitempty"`
 	Ports             []any    `json:"ports,omitempty"`
 	PowerState        string   `json:"powerState,omitempty"`
@@ -79,7 +81,7 @@ func wireOf(c *socialweb.Contract) wireContract {
 		SSHAuthorizedKeys: c.SSHAuthorizedKeys, UserData: c.UserData,
 		Policy: c.Policy, PolicyArgs: c.PolicyArgs, VMReadyTimeoutSec: c.VMReadyTimeoutSec, Image: c.Image, Replace: string(c.Replace), Ports: ports,
 		PowerState: string(c.PowerState), RestartToken: c.RestartToken, OnPowerOff: string(c.OnPowerOff), KeepSeconds: c.KeepSeconds,
-		Data: (*v1alpha1.ContractData)(c.Data),
+		Architecture: c.Architecture, Isolation: c.Isolation, Data: (*v1alpha1.ContractData)(c.Data),
 	}
 }
 

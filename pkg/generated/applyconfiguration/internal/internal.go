@@ -301,6 +301,9 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ComputeContractSpec
   map:
     fields:
+    - name: architecture
+      type:
+        scalar: string
     - name: backup
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupLocation
@@ -329,6 +332,9 @@ var schemaYAML = typed.YAMLObject(`types:
             scalar: string
           elementRelationship: atomic
     - name: image
+      type:
+        scalar: string
+    - name: isolation
       type:
         scalar: string
     - name: keepSeconds
@@ -451,6 +457,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: phase
       type:
         scalar: string
+    - name: platform
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestPlatform
     - name: receipt
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractReceipt
@@ -515,6 +524,9 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Contract
   map:
     fields:
+    - name: architecture
+      type:
+        scalar: string
     - name: bidderDids
       type:
         list:
@@ -534,6 +546,9 @@ var schemaYAML = typed.YAMLObject(`types:
             scalar: string
           elementRelationship: atomic
     - name: image
+      type:
+        scalar: string
+    - name: isolation
       type:
         scalar: string
     - name: keepSeconds
@@ -1154,6 +1169,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: architecture
+      type:
+        scalar: string
     - name: backups
       type:
         list:
@@ -1256,6 +1274,15 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: since
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestPlatform
+  map:
+    fields:
+    - name: architecture
+      type:
+        scalar: string
+    - name: isolation
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus
   map:
     fields:

@@ -32,6 +32,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &hostingv1alpha1.GuestSizeApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("GuestStatus"):
 		return &hostingv1alpha1.GuestStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("ImagePlatform"):
+		return &hostingv1alpha1.ImagePlatformApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("KeptDisk"):
 		return &hostingv1alpha1.KeptDiskApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("KeptDisksStatus"):

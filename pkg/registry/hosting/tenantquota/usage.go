@@ -49,7 +49,7 @@ func (s resourceUsages) addDeployment(d *hosting.ManagedDeployment) {
 		guests := int64(ptr.Deref(w.Replicas, 1))
 		s.add("guests", resource.NewQuantity(1, resource.DecimalSI), guests)
 		cpu := w.CPU
-		if cpu != nil && d.Spec.Provider == "qemu" { // A virtual machine gets whole cores.
+		if cpu != nil && (d.Spec.Provider == "qemu" || d.Spec.Provider == "container") { // These guests get whole cores.
 			cpu = resource.NewQuantity(cpu.Value(), resource.DecimalSI)
 		}
 		s.add("cpu", cpu, guests)

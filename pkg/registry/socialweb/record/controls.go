@@ -29,7 +29,7 @@ func maskControls(s string) string {
 
 // maskContract applies maskControls to the free-form text of a contract. Validation restricts the other fields.
 func maskContract(c map[string]any) {
-	for _, key := range []string{"policy", "image", "computeKind", "restartToken"} {
+	for _, key := range []string{"policy", "image", "architecture", "isolation", "computeKind", "restartToken"} {
 		if s, ok := c[key].(string); ok {
 			c[key] = maskControls(s)
 		}

@@ -97,6 +97,7 @@ func decodeContract(m map[string]any, path *field.Path) (socialweb.Contract, fie
 		Policy: text(m, "policy"), PolicyArgs: texts(m, "policyArgs"),
 		VMReadyTimeoutSec: number(m, "vmReadyTimeoutSec"),
 		Resources:         resources, Image: text(m, "image"), Replace: replace, Ports: decodePorts(m),
+		Architecture: text(m, "architecture"), Isolation: text(m, "isolation"),
 		ComputeKind: text(m, "computeKind"), KeepSeconds: number(m, "keepSeconds"),
 	}
 	faults = append(faults, decodePower(m, &c, path)...)

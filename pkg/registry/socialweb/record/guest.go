@@ -15,7 +15,7 @@ func quantities(r *socialweb.ComputeResources) map[string]**resource.Quantity {
 	return map[string]**resource.Quantity{"cpu": &r.CPU, "memory": &r.Memory, "storage": &r.Storage}
 }
 
-// encodeGuest writes a contract's resources, image and ports to out.
+// encodeGuest writes a contract's resources, image, platform and ports to out.
 func encodeGuest(c *socialweb.Contract, out map[string]any) {
 	if c.Resources != nil {
 		m := map[string]any{}
@@ -29,6 +29,8 @@ func encodeGuest(c *socialweb.Contract, out map[string]any) {
 		}
 	}
 	put(out, "image", c.Image)
+	put(out, "architecture", c.Architecture)
+	put(out, "isolation", c.Isolation)
 	if len(c.Ports) == 0 {
 		return
 	}
@@ -76,9 +78,11 @@ func decodePorts(contract map[string]any) []socialweb.ContractPort {
 	return out
 }
 
-// guest checks the types of a contract's image, resources and ports.
+// guest checks the types of a contract's image, platform, resources and ports.
 func (s *shape) guest(m map[string]any, path *field.Path) {
 	s.text(m, "image", path)
+	s.text(m, "architecture", path)
+	s.text(m, "isolation", path)
 	if v, ok := m["resources"]; ok {
 		r, isObject := v.(map[string]any)
 		if !isObject {

@@ -22,7 +22,7 @@ var (
 	knownFields    = set("$type", "description", "contracts", "status")
 	knownEphemeral = set("$type", "description", "contracts", "status", "ttlSeconds", "ttlSecondsAfterFinished", "endWhen")
 	knownContract  = set("name", "state", "vmName", "bidderDids", "denyBidderDids", "sshAuthorizedKeys",
-		"userData", "policy", "policyArgs", "vmReadyTimeoutSec", "resources", "image", "replace", "ports", "computeKind",
+		"userData", "policy", "policyArgs", "vmReadyTimeoutSec", "resources", "image", "architecture", "isolation", "replace", "ports", "computeKind",
 		"powerState", "restartToken", "onPowerOff", "keepSeconds", "data")
 )
 

@@ -41,6 +41,10 @@ type ComputeContractSpecApplyConfiguration struct {
 	// image is the image that the guest starts from, at most 2048 bytes. If empty, the fulfiller uses its
 	// default image.
 	Image *string `json:"image,omitempty"`
+	// architecture is the processor architecture that the guest must have: amd64 or arm64.
+	Architecture *string `json:"architecture,omitempty"`
+	// isolation, if set to vm, requires a virtual machine with hardware virtualization.
+	Isolation *string `json:"isolation,omitempty"`
 	// ports lists up to 32 TCP ports that the guest exposes in addition to SSH. Their names must be
 	// unique. Each port is reachable at the endpoint with the same name.
 	Ports []ContractPortApplyConfiguration `json:"ports,omitempty"`
@@ -179,6 +183,22 @@ func (b *ComputeContractSpecApplyConfiguration) WithResources(value *ComputeReso
 // If called multiple times, the Image field is set to the value of the last call.
 func (b *ComputeContractSpecApplyConfiguration) WithImage(value string) *ComputeContractSpecApplyConfiguration {
 	b.Image = &value
+	return b
+}
+
+// WithArchitecture sets the Architecture field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Architecture field is set to the value of the last call.
+func (b *ComputeContractSpecApplyConfiguration) WithArchitecture(value string) *ComputeContractSpecApplyConfiguration {
+	b.Architecture = &value
+	return b
+}
+
+// WithIsolation sets the Isolation field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Isolation field is set to the value of the last call.
+func (b *ComputeContractSpecApplyConfiguration) WithIsolation(value string) *ComputeContractSpecApplyConfiguration {
+	b.Isolation = &value
 	return b
 }
 

@@ -64,6 +64,8 @@ type ComputeContractStatusApplyConfiguration struct {
 	// keptUntil is when the host deletes the disk of the ended guest. Until the host has confirmed the
 	// end, it is derived from keepSeconds. It is absent if the host keeps no disk.
 	KeptUntil *v1.Time `json:"keptUntil,omitempty"`
+	// platform is what the guest runs on, according to the accepted bid. It is absent if that is unknown.
+	Platform *GuestPlatformApplyConfiguration `json:"platform,omitempty"`
 }
 
 // ComputeContractStatusApplyConfiguration constructs a declarative configuration of the ComputeContractStatus type for use with
@@ -249,5 +251,13 @@ func (b *ComputeContractStatusApplyConfiguration) WithEndsAt(value v1.Time) *Com
 // If called multiple times, the KeptUntil field is set to the value of the last call.
 func (b *ComputeContractStatusApplyConfiguration) WithKeptUntil(value v1.Time) *ComputeContractStatusApplyConfiguration {
 	b.KeptUntil = &value
+	return b
+}
+
+// WithPlatform sets the Platform field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Platform field is set to the value of the last call.
+func (b *ComputeContractStatusApplyConfiguration) WithPlatform(value *GuestPlatformApplyConfiguration) *ComputeContractStatusApplyConfiguration {
+	b.Platform = value
 	return b
 }

@@ -49,6 +49,13 @@ type ContractApplyConfiguration struct {
 	// image is the name of the guest's image in the bidder's offering, at most 2048 bytes. Defaults to the
 	// bidder's first image.
 	Image *string `json:"image,omitempty"`
+	// architecture is the processor architecture that the guest must have: amd64 or arm64. It only chooses
+	// a host, so an edit replaces a guest only if that guest is known to have another one. If omitted, any
+	// architecture will do, except that data keeps its own.
+	Architecture *string `json:"architecture,omitempty"`
+	// isolation, if set to vm, requires a virtual machine with hardware virtualization. It only chooses a
+	// host, so an edit replaces a guest only if that guest is known to be of another kind.
+	Isolation *string `json:"isolation,omitempty"`
 	// replace controls when the guest is replaced. The new guest starts with a new disk, into which
 	// the contract's data is restored. The default, Never, disables replacement. OnFailure replaces
 	// the guest after a failure, such as a drained host. It does so at most once every 10 minutes.
@@ -191,6 +198,22 @@ func (b *ContractApplyConfiguration) WithResources(value *ComputeResourcesApplyC
 // If called multiple times, the Image field is set to the value of the last call.
 func (b *ContractApplyConfiguration) WithImage(value string) *ContractApplyConfiguration {
 	b.Image = &value
+	return b
+}
+
+// WithArchitecture sets the Architecture field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Architecture field is set to the value of the last call.
+func (b *ContractApplyConfiguration) WithArchitecture(value string) *ContractApplyConfiguration {
+	b.Architecture = &value
+	return b
+}
+
+// WithIsolation sets the Isolation field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Isolation field is set to the value of the last call.
+func (b *ContractApplyConfiguration) WithIsolation(value string) *ContractApplyConfiguration {
+	b.Isolation = &value
 	return b
 }
 

@@ -62,6 +62,9 @@ type GuestDataStatusApplyConfiguration struct {
 	// takenPorts lists at most 256 TCP ports that a Standby guest cannot use, because it shares its
 	// network with other processes.
 	TakenPorts []int32 `json:"takenPorts,omitempty"`
+	// architecture is the processor architecture of the guest's data, such as amd64. Until the guest has
+	// its data, it is that of the backup to restore. It is absent if it is unknown.
+	Architecture *string `json:"architecture,omitempty"`
 }
 
 // GuestDataStatusApplyConfiguration constructs a declarative configuration of the GuestDataStatus type for use with
@@ -264,5 +267,13 @@ func (b *GuestDataStatusApplyConfiguration) WithTakenPorts(values ...int32) *Gue
 	for i := range values {
 		b.TakenPorts = append(b.TakenPorts, values[i])
 	}
+	return b
+}
+
+// WithArchitecture sets the Architecture field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Architecture field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithArchitecture(value string) *GuestDataStatusApplyConfiguration {
+	b.Architecture = &value
 	return b
 }

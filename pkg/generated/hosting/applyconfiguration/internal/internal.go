@@ -131,6 +131,14 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: offering
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.RecordReference
+    - name: platforms
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.ImagePlatform
+          elementRelationship: associative
+          keys:
+          - image
     - name: reportedBy
       type:
         map:
@@ -226,6 +234,25 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: workload
       type:
         scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.ImagePlatform
+  map:
+    fields:
+    - name: architecture
+      type:
+        scalar: string
+    - name: host
+      type:
+        scalar: string
+    - name: image
+      type:
+        scalar: string
+      default: ""
+    - name: isolation
+      type:
+        scalar: string
+    - name: observedGeneration
+      type:
+        scalar: numeric
 - name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.KeptDisk
   map:
     fields:

@@ -29,6 +29,8 @@ type ComputeOfferStatusApplyConfiguration struct {
 	// reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The
 	// name is empty if the provider's disks are on no particular host.
 	ReportedBy map[string]string `json:"reportedBy,omitempty"`
+	// platforms describes what the guests of each image run on. The hosting controller writes it.
+	Platforms []ImagePlatformApplyConfiguration `json:"platforms,omitempty"`
 }
 
 // ComputeOfferStatusApplyConfiguration constructs a declarative configuration of the ComputeOfferStatus type for use with
@@ -108,6 +110,19 @@ func (b *ComputeOfferStatusApplyConfiguration) WithReportedBy(entries map[string
 	}
 	for k, v := range entries {
 		b.ReportedBy[k] = v
+	}
+	return b
+}
+
+// WithPlatforms adds the given value to the Platforms field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Platforms field.
+func (b *ComputeOfferStatusApplyConfiguration) WithPlatforms(values ...*ImagePlatformApplyConfiguration) *ComputeOfferStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithPlatforms")
+		}
+		b.Platforms = append(b.Platforms, *values[i])
 	}
 	return b
 }
