@@ -313,7 +313,7 @@ linters:
             - socialweb.computer/infra-apiserver/pkg/generated
         provider:
           list-mode: lax
-          files: ["**/internal/provider/**", "**/pkg/provider/**", "!**/pkg/provider/providertest/**", "!**/internal/provider/qemu/vm/**", "!$test"]
+          files: ["**/internal/provider/**", "**/pkg/provider/**", "!**/pkg/provider/providertest/**", "!**/internal/provider/qemu/vm/**", "!**/internal/provider/machine/**", "!**/internal/provider/container/system/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "providers do not depend on controllers"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/guest
@@ -323,11 +323,12 @@ linters:
             - socialweb.computer/infra-apiserver/pkg/apis
         vm:
           list-mode: lax
-          files: ["**/internal/provider/qemu/vm/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "a virtual machine depends only on its agent"}]
+          files: ["**/internal/provider/qemu/vm/**", "**/internal/provider/machine/**", "**/internal/provider/container/system/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "a helper depends only on its agent"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/guest
-            - socialweb.computer/infra-apiserver/internal/provider/qemu/vm
+            - socialweb.computer/infra-apiserver/internal/provider/machine$
+            - socialweb.computer/infra-apiserver/internal/provider/machine/network
             - socialweb.computer/infra-apiserver/internal/util
         market:
           list-mode: lax

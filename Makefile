@@ -58,18 +58,18 @@ help: ## List the targets
 
 PROGRAMS := infra-apiserver infra-controller kubectl-infra
 # These programs run only on Linux.
-GUEST_PROGRAMS := infra-guest infra-vm
+GUEST_PROGRAMS := infra-guest infra-vm infra-container
 
 # The server is useful without guests, so blocked user namespaces cause only a warning.
 .PHONY: run
 run: PROGRAMS := infra-apiserver kubectl-infra
-run: GUEST_PROGRAMS := infra-guest $(if $(findstring qemu,$(ARGS)),infra-vm)
+run: GUEST_PROGRAMS := infra-guest $(if $(findstring qemu,$(ARGS)),infra-vm) $(if $(findstring container,$(ARGS)),infra-container)
 run: programs ## Start the dev server: etcd, PDS, API server, controllers and guests in one process (ARGS="--pds …")
 	@hack/check-user-namespaces.sh || true
 	@exec bin/infra-apiserver dev --guests=local $(ARGS)
 
 .PHONY: build
-build: programs ## Build bin/infra-apiserver, bin/infra-controller, bin/infra-guest, bin/infra-vm and bin/kubectl-infra
+build: programs ## Build the server, the controller, the plugin, the agent and the providers' helpers: bin/
 
 # The build requires only Go, so it continues if npm is missing or offline.
 .PHONY: programs
@@ -201,7 +201,7 @@ CODE_SUITES := cross race fuzz
 SERVER_SUITES := test-integration verify-monitoring e2e-control-planes e2e-oldest-kubernetes e2e-helm
 CONTROLLER_SUITES := simulation e2e-backups
 WEB_SUITES := e2e-console e2e-webapps
-MACHINE_SUITES := e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
+MACHINE_SUITES := e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
 RUN_SUITES := STRICT=1 hack/run-targets.sh --resume
 
 .PHONY: test-code
@@ -221,7 +221,7 @@ test-web: ## Run the slow suites e2e-console and e2e-webapps
 	@$(RUN_SUITES) $(WEB_SUITES)
 
 .PHONY: test-machines
-test-machines: ## Run the slow suites e2e-tools, e2e-qemu, e2e-debian, e2e-services, e2e-standalone and node (requires root)
+test-machines: ## Run the slow suites e2e-tools, e2e-containers, e2e-qemu, e2e-debian, e2e-services, e2e-standalone and node (requires root)
 	@$(RUN_SUITES) $(MACHINE_SUITES)
 
 .PHONY: test-all
@@ -290,7 +290,7 @@ screenshot: $(BROWSER) ## Regenerate the README's screenshot, docs/console.png
 .PHONY: e2e
 e2e: ## Run all end-to-end suites below, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
-e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-webapps e2e-tools e2e-qemu e2e-debian e2e-services e2e-standalone node
+e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-webapps e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
 e2e: $(if $(filter ./test/console ./internal/testutil/testbrowser,$(E2E_PKGS)),$(BROWSER))
@@ -338,6 +338,10 @@ e2e-tools: needs-test needs-tools user-namespaces ## Reach guests with rsync and
 .PHONY: e2e-qemu
 e2e-qemu: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run guests as QEMU virtual machines, and test disk image conversion (requires root)
 	$(E2E_TEST) -timeout 60m ./internal/provider/qemu/... ./internal/guest/disk ./test/qemu
+
+.PHONY: e2e-containers
+e2e-containers: needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 ## Run guests as system containers, and test their limits (requires root)
+	$(E2E_TEST) -timeout 30m ./internal/provider/container
 
 .PHONY: e2e-debian
 e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the agent with Debian's OpenSSH and cloud-init, and rent a Debian machine (requires root)

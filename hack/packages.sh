@@ -49,6 +49,7 @@ gcc                          race,node                         gcc
 qemu-system-x86              qemu,node                         qemu-system-x86_64
 e2fsprogs                    qemu,node                         mke2fs /sbin/mke2fs
 ovmf                         qemu                              /usr/share/OVMF
+crun                         qemu                              crun
 openssh-server               standalone,relay                  /usr/sbin/sshd
 chromium                     console,standalone                chromium
 caddy                        standalone,webapps                caddy

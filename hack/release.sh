@@ -53,7 +53,7 @@ for platform in $PLATFORMS; do
   [ "$os" != windows ] || suffix=.exe
   plugin=kubectl-infra_${VERSION}_${os}_$arch server=infra-apiserver_${VERSION}_${os}_$arch
   programs=(kubectl-infra)
-  [ "$os" != linux ] || programs+=(infra-apiserver infra-controller infra-guest infra-vm)
+  [ "$os" != linux ] || programs+=(infra-apiserver infra-controller infra-guest infra-vm infra-container)
   mkdir "$work/$plugin" "$work/$server"
   if [ -n "${PROGRAMS:-}" ]; then
     install -t "$work/$server" "${programs[@]/#/$PROGRAMS/}"

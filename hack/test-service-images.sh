@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Derives two images for test/services from DIR/cloud.qcow2. In both, the recipes in examples/ work without a network.
 #
-#   services-bare.qcow2        has an apt repository with the recipes' packages on its disk
-#   services-installed.qcow2   also has the packages installed, with their units disabled, and boots without cloud-init
+#   services-bare.qcow2        has an apt repository on its disk, with the packages of the recipes and of a host
+#   services-installed.qcow2   has the recipes' packages installed, with their units disabled, and boots without cloud-init
 #
 # Requires root, loop devices and the packages of `hack/packages.sh install qemu`.
 #
@@ -46,7 +46,7 @@ attach
 # mmdebstrap unpacks Redis with its libraries. Its apt then downloads the packages that the cloud image lacks.
 mmdebstrap --quiet --mode=root --variant=extract --include=redis-server,base-files \
   --extract-hook="APT_CONFIG=\$MMDEBSTRAP_APT_CONFIG apt-get -qq --download-only -o Dir::State::status=$work/root/var/lib/dpkg/status \
-    -o Dir::Cache::archives=$work/debs -o APT::Sandbox::User=root install ${packages[*]}" trixie redis
+    -o Dir::Cache::archives=$work/debs -o APT::Sandbox::User=root install ${packages[*]} crun apparmor" trixie redis
 
 # The packages are stored without compression, which is slow on an emulated machine.
 repository=root/opt/packages

@@ -10,12 +10,13 @@ description: |
   Runs the API server and its controllers as one service, and contains the
   kubectl plugin. Run "infra-apiserver standalone setup --help" to start.
 depends: [ca-certificates, openssh-client]
-recommends: [qemu-system-x86, qemu-utils, e2fsprogs]
+recommends: [qemu-system-x86, qemu-utils, e2fsprogs, crun]
 suggests: [bash-completion]
 contents:
 - {src: infra-apiserver, dst: /usr/bin/infra-apiserver}
 - {src: infra-guest, dst: /usr/bin/infra-guest}
 - {src: infra-vm, dst: /usr/bin/infra-vm}
+- {src: infra-container, dst: /usr/bin/infra-container}
 - {src: kubectl-infra, dst: /usr/bin/kubectl-infra}
 - {src: kubectl_complete-infra, dst: /usr/bin/kubectl_complete-infra}
 - {src: infra-apiserver.service, dst: /usr/lib/systemd/system/infra-apiserver.service}

@@ -15,6 +15,7 @@ var sections = []flagsections.Section{
 	{Name: "Hosting", Patterns: []string{"guest-agent", "host-name"}},
 	{Name: "Local provider", Patterns: []string{"local-guests-*"}},
 	{Name: "QEMU provider", Patterns: []string{"qemu-guests-*"}},
+	{Name: "Container provider", Patterns: []string{"container-guests-*"}},
 	{Name: "Kubernetes provider", Patterns: []string{"kubernetes-guests-*"}},
 	{Name: "Leader election", Patterns: []string{"leader-elect*"}},
 	{Name: "Logging", Patterns: []string{"v", "vmodule", "log-*"}},

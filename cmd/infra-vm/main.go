@@ -3,29 +3,23 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
 	"runtime"
 	"syscall"
-	"time"
 
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 )
 
 func main() {
-	c := vm.Config{Log: os.Stderr}
-	flag.StringVar(&c.Dir, "dir", "", "`directory` of the virtual machine, which contains "+vm.File)
-	flag.StringVar(&c.Agent, "agent", "infra-guest", "`path` of the guest agent to install in the virtual machine")
+	c := vm.Config{Config: machine.Config{Log: os.Stderr}}
+	c.AddFlags(flag.CommandLine)
 	flag.StringVar(&c.Accelerator, "accelerator", vm.KVM, vm.KVM+" or "+vm.Emulation)
 	flag.BoolVar(&c.NestedVirtualization, "nested-virtualization", false, "show the CPU's virtualization extensions to the virtual machine")
 	flag.IntVar(&c.User, "user", 0, "user and group `ID` to switch to before QEMU starts; 0 keeps the current user")
-	flag.StringVar(&c.Published, "published", "", "`directory` that lists the host's ports that lead to guests")
-	flag.StringVar(&c.Denied, "denied", "", "`directory` with "+vm.DeniedFile+", which lists the destinations that the virtual machine must not reach")
-	flag.DurationVar(&c.StopTimeout, "stop-timeout", 8*time.Second, "how long the virtual machine may take to shut down after SIGTERM")
-	flag.Func("limits", "network and disk limits in `JSON`", func(s string) error { return json.Unmarshal([]byte(s), &c.Limits) })
 	flag.Parse()
 	if c.Dir == "" || flag.NArg() > 0 {
 		flag.Usage()

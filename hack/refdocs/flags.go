@@ -36,7 +36,7 @@ This page contains the help of each command. The flags that all commands of the 
 // because main packages cannot be imported.
 func flagReference(ctx context.Context, dir string) (string, error) {
 	var index, body strings.Builder
-	queue := [][]string{{"kubectl-infra"}, {"infra-apiserver"}, {"infra-controller"}, {"infra-guest"}, {"infra-vm"}}
+	queue := [][]string{{"kubectl-infra"}, {"infra-apiserver"}, {"infra-controller"}, {"infra-guest"}, {"infra-vm"}, {"infra-container"}}
 	for len(queue) > 0 {
 		command := queue[0]
 		text, err := help(ctx, dir, command)

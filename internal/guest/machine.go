@@ -2,7 +2,7 @@ package guest
 
 import "net/netip"
 
-// Network contains the addresses of a guest that is a virtual machine. All machines can use the
+// Network contains the addresses of a guest that is a virtual machine or a system container. All machines can use the
 // same addresses, because each machine has a private network. The only other member of that network
 // is the host process that runs the machine.
 var Network = struct {
@@ -21,6 +21,8 @@ const (
 	// MachineLine is the name of the virtio-serial port that connects the agent and the host. Each
 	// line of text on the port contains one HostMessage.
 	MachineLine = "computer.socialweb.guest"
+	// ContainerLine is the Unix socket that takes the place of MachineLine in a system container.
+	ContainerLine = "/run/infra-host/line"
 )
 
 // ClientVersionPrefix is the prefix of the SSH identification string that the requester's clients

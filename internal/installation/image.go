@@ -7,20 +7,25 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// defaultImage is the URL of a specific Debian build. The URL of the latest build is unsuitable,
-// because its checksum changes.
-const defaultImage = "https://cloud.debian.org/images/cloud/trixie/20261103-2651/debian-13-genericcloud-amd64-20261103-2651.qcow2" +
-	"#sha512=d25999de0770d4cde1be72c299ba3ad94eac7ea8fd4d18f8cc86c69df69337e2e8a91d64465a9bfd8f2a78c566fcbcb0842eacc91c09efdef72d719d9f13b535"
+// defaultImages has the URL of a specific Debian build for each architecture. The URL of the latest build is
+// unsuitable, because its checksum changes.
+var defaultImages = map[string]string{
+	"amd64": "https://cloud.debian.org/images/cloud/trixie/20261103-2651/debian-13-genericcloud-amd64-20261103-2651.qcow2" +
+		"#sha512=d25999de0770d4cde1be72c299ba3ad94eac7ea8fd4d18f8cc86c69df69337e2e8a91d64465a9bfd8f2a78c566fcbcb0842eacc91c09efdef72d719d9f13b535",
+	"arm64": "https://cloud.debian.org/images/cloud/trixie/20261103-2651/debian-13-genericcloud-arm64-20261103-2651.qcow2" +
+		"#sha512=5d3ecec46fd29605db4084388a1e2eb82fd19a80202898f962840ea73793261de721e505e3877c829ae86c37fdd2f6c205b0b3b1337a89d0d4b98d9081adc0c2",
+}
 
-// DefaultImage returns the image that this version of the software offers by default.
+// DefaultImage returns the image that this version of the software offers by default on this architecture.
 func DefaultImage() hostingv1alpha1.OfferedImage {
-	return hostingv1alpha1.OfferedImage{Name: "debian-13", Source: defaultImage, Description: "Debian 13 cloud image"}
+	return hostingv1alpha1.OfferedImage{Name: "debian-13", Source: defaultImages[runtime.GOARCH], Description: "Debian 13 cloud image"}
 }
 
 // PinImage returns the image that the host should offer. The source is either a local path or a URL
@@ -34,7 +39,7 @@ func PinImage(source string) (image hostingv1alpha1.OfferedImage, err error) {
 			return image, err
 		}
 	}
-	return hostingv1alpha1.OfferedImage{Name: "custom", Source: source}, qemu.CheckSource(source)
+	return hostingv1alpha1.OfferedImage{Name: "custom", Source: source}, machinehost.CheckSource(source)
 }
 
 // fileSource converts a local path to a file URL. Unless the path is a directory, the URL includes

@@ -24,6 +24,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	oneprocess "socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
@@ -264,8 +265,8 @@ func machineImage(b *testing.B, name string) string {
 // startMachines returns a qemu provider that stops all machines in dir when the benchmark ends.
 func startMachines(b *testing.B, dir string) *supervisor.Provider {
 	b.Helper()
-	p, err := qemu.New(qemu.Config{
-		Config: supervisor.Config{Dir: dir, Agent: program("infra-guest"), StopGuestsOnExit: true}, Program: program("infra-vm"), Limits: qemu.DefaultLimits(),
+	p, err := qemu.New(machinehost.Config{
+		Config: supervisor.Config{Dir: dir, Agent: program("infra-guest"), StopGuestsOnExit: true}, Program: program("infra-vm"), Limits: machinehost.DefaultLimits(),
 	})
 	require.NoError(b, err)
 	b.Cleanup(func() { require.NoError(b, p.Close()) })

@@ -39,6 +39,7 @@ func TestRunBuildsOnlyWhatItStarts(t *testing.T) {
 	}
 	require.Equal(t, []string{"infra-apiserver", "kubectl-infra", "infra-guest"}, built("run"))
 	require.Contains(t, built("run", "ARGS=--guests=qemu"), "infra-vm")
+	require.Contains(t, built("run", "ARGS=--guests=container"), "infra-container")
 	require.Subset(t, built("build"), []string{"infra-controller", "infra-vm"})
 }
 

@@ -1,10 +1,10 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 
@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/provider/container"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
@@ -71,13 +72,8 @@ type Market struct {
 	GuestsFor []string
 	// GuestsAddress is the address on which the local provider's guests listen.
 	GuestsAddress string
-	// MachinesDir is the data directory of the qemu provider. If it is empty, the provider is
-	// disabled.
-	MachinesDir string
-	// MachinesAddress is the address at which the qemu provider's guests are reachable.
-	MachinesAddress string
-	// MachineLimits confines each guest of the qemu provider.
-	MachineLimits qemu.Options
+	// QEMU and Containers configure the providers qemu and container.
+	QEMU, Containers Machines
 	// GuestAgent is the path of infra-guest.
 	GuestAgent string
 	// Host is the name that marks this host as the owner of the guests on its disk. It defaults to
@@ -123,15 +119,9 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 			"these guests can reach every service on this host.")
 	fs.StringVar(&m.GuestsAddress, "local-guests-address", m.GuestsAddress,
 		"hosting: address of this host on which the local provider's guests listen.")
-	fs.StringVar(&m.MachinesDir, "qemu-guests-dir", m.MachinesDir,
-		"hosting: data directory of the qemu provider, which runs guests as virtual machines on this host. If empty, the "+
-			"provider is disabled.")
-	fs.StringVar(&m.MachinesAddress, "qemu-guests-address", m.MachinesAddress,
-		"hosting: IP address of this host at which the qemu provider's guests are reachable.")
-	fs.StringSliceVar(&m.MachineLimits.Reach, "qemu-guests-reach", m.MachineLimits.Reach,
-		"hosting: networks (CIDR) that the qemu provider's guests may connect to in addition to the internet. All other "+
-			"private addresses are blocked, and so is this host except for the guests' ports.")
-	addMachineFlags(fs, &m.MachineLimits)
+	m.QEMU.addFlags(fs, qemu.Name, "virtual machines")
+	m.QEMU.addQEMUFlags(fs)
+	m.Containers.addFlags(fs, container.Name, "system containers")
 	fs.StringVar(&m.GuestAgent, "guest-agent", m.GuestAgent, "hosting: path to the infra-guest binary. If empty, it is looked "+
 		"up on the PATH.")
 	addPodFlags(fs, &m.Pods)
@@ -172,14 +162,13 @@ func (o *Options) validateControllers() []error {
 	if o.Market.GuestsDir != "" && len(o.Market.GuestsFor) == 0 {
 		errs = append(errs, errors.New("--local-guests-dir: requires --local-guests-for, the accounts to run guests for"))
 	}
-	if err := o.Market.MachineLimits.ApplyTo(&qemu.Config{}, qemu.FlagName); err != nil {
+	_, qemuErr := o.Market.QEMU.config(qemu.Name, "")
+	_, containerErr := o.Market.Containers.config(container.Name, "")
+	if err := errors.Join(qemuErr, containerErr); err != nil {
 		errs = append(errs, err)
 	}
-	if a := o.Market.MachinesAddress; a != "" && net.ParseIP(a) == nil {
-		errs = append(errs, fmt.Errorf("--qemu-guests-address %q: not an IP address", a))
-	}
-	if o.runs(Hosting) && o.Market.GuestsDir == "" && o.Market.MachinesDir == "" && o.Market.Pods.Namespace == "" {
-		errs = append(errs, errors.New("--controllers hosting: no provider is enabled: set --qemu-guests-dir, "+
+	if o.runs(Hosting) && cmp.Or(o.Market.GuestsDir, o.Market.QEMU.Dir, o.Market.Containers.Dir, o.Market.Pods.Namespace) == "" {
+		errs = append(errs, errors.New("--controllers hosting: no provider is enabled: set --qemu-guests-dir, --container-guests-dir, "+
 			"--kubernetes-guests-namespace or --local-guests-dir, or remove hosting from the list"))
 	}
 	return errs

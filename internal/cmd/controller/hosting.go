@@ -1,12 +1,15 @@
 package controller
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
+	"socialweb.computer/infra-apiserver/internal/provider/container"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
@@ -21,7 +24,7 @@ func (m *Market) addProviders(c *manager.Config, host *rest.Config) (err error) 
 		}
 	}
 	var agent string
-	if m.GuestsDir != "" || m.MachinesDir != "" {
+	if cmp.Or(m.GuestsDir, m.QEMU.Dir, m.Containers.Dir) != "" {
 		if agent, err = supervisor.FindAgent(m.GuestAgent); err != nil {
 			return fmt.Errorf("--guest-agent: %w", err)
 		}
@@ -33,12 +36,8 @@ func (m *Market) addProviders(c *manager.Config, host *rest.Config) (err error) 
 		}
 		c.Providers[local.Name] = guests
 	}
-	if m.MachinesDir != "" {
-		guests, err := m.machines(agent)
-		if err != nil {
-			return err
-		}
-		c.Providers[qemu.Name] = guests
+	if err := errors.Join(m.QEMU.addTo(c.Providers, qemu.Name, agent, qemu.New), m.Containers.addTo(c.Providers, container.Name, agent, container.New)); err != nil {
+		return err
 	}
 	if m.Pods.Namespace != "" {
 		m.Pods.Cluster = host

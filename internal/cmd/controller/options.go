@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 )
 
 const (
@@ -78,7 +78,8 @@ func NewOptions() *Options {
 		KCPExport:   export.DefaultExport,
 		Controllers: []string{Deployments},
 		Market: Market{
-			MaxPrice: "0", GuestsAddress: "127.0.0.1", SecretsNamespace: "default", MachineLimits: qemu.DefaultOptions(),
+			MaxPrice: "0", GuestsAddress: "127.0.0.1", SecretsNamespace: "default",
+			QEMU: Machines{Options: machinehost.DefaultOptions()}, Containers: Machines{Options: machinehost.DefaultOptions()},
 			Pods: kubernetesguests.Config{Image: "docker.io/library/debian:13", Nameservers: []net.IP{net.IPv4(1, 1, 1, 1), net.IPv4(9, 9, 9, 9)}},
 		},
 		Workers: infra.DefaultWorkers,

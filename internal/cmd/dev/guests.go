@@ -85,10 +85,15 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 		return err
 	}
 	offer, err := offers.Get(ctx, offerName, metav1.GetOptions{})
-	if err == nil && offer.Annotations[annotationSeeded] != image.Source {
+	if err == nil && (offer.Annotations[annotationSeeded] != image.Source || swapsMachines(offer.Spec.Provider, providerName)) {
 		_, err = offers.Update(ctx, seeded(offer), metav1.UpdateOptions{FieldManager: "dev"})
 	}
 	return err
+}
+
+// swapsMachines reports whether the provider changes between qemu and container, which can have the same image.
+func swapsMachines(was, is string) bool {
+	return was == GuestsQEMU && is == GuestsContainer || was == GuestsContainer && is == GuestsQEMU
 }
 
 // addProviders creates the providers. It returns a description of how new guests run, and the image
@@ -103,21 +108,23 @@ func (o *Options) addProviders(ctx context.Context, providers manager.Providers,
 	if o.Guests == GuestsLocal {
 		how = "local processes"
 		if os.Geteuid() != 0 {
-			how += " with only one user ID (chown, apt and initdb require --guests qemu)"
+			how += " with only one user ID (chown, apt and initdb require --guests qemu or container)"
 		}
 		return how, hostingv1alpha1.OfferedImage{Name: localImage, Description: "The programs of the machine that runs the dev server"}, nil
 	}
 	machines, err := newMachines(o, agent)
 	if err != nil {
-		return "", image, fmt.Errorf("--guests qemu: %w", err)
+		return "", image, fmt.Errorf("--guests %s: %w", o.Guests, err)
 	}
-	providers[qemu.Name] = machines
+	providers[o.Guests] = machines
 	w, err := machines.Warning(ctx)
 	if err != nil {
-		return "", image, fmt.Errorf("--guests qemu: %w", err)
+		return "", image, fmt.Errorf("--guests %s: %w", o.Guests, err)
 	}
 	how = "virtual machines"
-	if w != nil && w.Reason == qemu.ReasonEmulated {
+	if o.Guests == GuestsContainer {
+		how = "system containers, which share this machine's kernel"
+	} else if w != nil && w.Reason == qemu.ReasonEmulated {
 		how = "emulated virtual machines (without KVM they are slow and not isolated)"
 	}
 	image, err = o.machineImage()

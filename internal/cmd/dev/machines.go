@@ -8,45 +8,54 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/provider/container"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// checkMachines validates the flags of --guests=qemu.
+// checkMachines validates the flags of --guests=qemu and --guests=container.
 func (o *Options) checkMachines() []error {
-	if o.Guests != GuestsQEMU {
+	if o.Guests != GuestsQEMU && o.Guests != GuestsContainer {
 		if o.QEMUImage != "" || len(o.QEMUReach) > 0 {
-			return []error{errors.New("--qemu-guests-image and --qemu-guests-reach require --guests=qemu")}
+			return []error{errors.New("--qemu-guests-image and --qemu-guests-reach require --guests=qemu, and their --container-guests counterparts require --guests=container")}
 		}
 		return nil
 	}
 	var errs []error
-	if _, err := qemu.ParseReach(o.QEMUReach); err != nil {
-		errs = append(errs, fmt.Errorf("--qemu-guests-reach %w", err))
+	if _, err := machinehost.ParseReach(o.QEMUReach); err != nil {
+		errs = append(errs, fmt.Errorf("--%s-guests-reach %w", o.Guests, err))
 	}
 	if strings.Contains(o.QEMUImage, "://") {
-		if err := qemu.CheckSource(o.QEMUImage); err != nil {
-			errs = append(errs, fmt.Errorf("--qemu-guests-image: %w", err))
+		if err := machinehost.CheckSource(o.QEMUImage); err != nil {
+			errs = append(errs, fmt.Errorf("--%s-guests-image: %w", o.Guests, err))
 		}
 	} else if _, err := os.Stat(o.QEMUImage); o.QEMUImage != "" && err != nil {
-		errs = append(errs, fmt.Errorf("--qemu-guests-image %q: %w: specify a qcow2 file, or a URL with a checksum", o.QEMUImage, installation.WithoutPath(err)))
+		errs = append(errs, fmt.Errorf("--%s-guests-image %q: %w: specify a qcow2 file, or a URL with a checksum", o.Guests, o.QEMUImage, installation.WithoutPath(err)))
 	}
 	return errs
 }
 
-// machineImage returns the image that the offer lists with --guests=qemu.
+// machineImage returns the image that the offer lists for virtual machines or containers.
 func (o *Options) machineImage() (hostingv1alpha1.OfferedImage, error) {
 	image, err := installation.PinImage(o.QEMUImage)
 	if err != nil {
-		return image, fmt.Errorf("--qemu-guests-image: %w", err)
+		return image, fmt.Errorf("--%s-guests-image: %w", o.Guests, err)
 	}
 	return image, nil
 }
 
-// newMachines returns the qemu provider, whose guests stop with the dev server.
+// newMachines returns the provider qemu or container, whose guests stop with the dev server.
 func newMachines(o *Options, agent string) (*supervisor.Provider, error) {
-	options := qemu.DefaultOptions()
+	options := machinehost.DefaultOptions()
 	options.Reach = o.QEMUReach
-	return options.NewProvider(qemu.Config{Config: supervisor.Config{Dir: filepath.Join(o.DataDir, qemu.Name), Agent: agent, StopGuestsOnExit: true}})
+	c := machinehost.Config{Config: supervisor.Config{Dir: filepath.Join(o.DataDir, o.Guests), Agent: agent, StopGuestsOnExit: true}}
+	if err := options.ApplyTo(&c, func(setting string) string { return "--" + o.Guests + "-guests-" + setting }); err != nil {
+		return nil, err
+	}
+	if o.Guests == GuestsContainer {
+		return container.New(c)
+	}
+	return qemu.New(c)
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 )
 
 func TestFlagsOfMachines(t *testing.T) {
@@ -36,7 +36,7 @@ func TestFlagsOfMachines(t *testing.T) {
 		}
 		image, err := o.machineImage()
 		if err == nil {
-			err = qemu.CheckSource(image.Source)
+			err = machinehost.CheckSource(image.Source)
 		}
 		if err != nil || image.Source != c.source {
 			t.Errorf("%+v: source = %s, error = %v, want %s", c, image.Source, err, c.source)

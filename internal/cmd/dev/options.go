@@ -22,6 +22,8 @@ const (
 	GuestsLocal = "local"
 	// GuestsQEMU hosts guests as virtual machines on this machine.
 	GuestsQEMU = "qemu"
+	// GuestsContainer hosts guests as system containers on this machine.
+	GuestsContainer = "container"
 )
 
 // Options configures the dev server. NewOptions returns the defaults.
@@ -49,15 +51,15 @@ type Options struct {
 	// has the same format as the --database flag of the serve command.
 	Database string
 
-	// Guests selects how the guests of requested contracts are hosted: GuestsLocal or GuestsQEMU.
+	// Guests selects how the guests of requested contracts are hosted: GuestsLocal, GuestsQEMU or GuestsContainer.
 	// If it is empty, the contracts wait for an external fulfiller.
 	Guests string
 	// GuestAgent is the path of infra-guest. If it is empty, the binary is searched for next to
 	// this program and on the PATH.
 	GuestAgent string
-	// QEMUImage is the path or URL of the virtual machines' image. It defaults to Debian 13.
+	// QEMUImage is the path or URL of the image of virtual machines or containers. It defaults to Debian 13.
 	QEMUImage string
-	// QEMUReach lists the networks (CIDR) that virtual machines may connect to in addition to the internet.
+	// QEMUReach lists the networks (CIDR) that those guests may connect to in addition to the internet.
 	QEMUReach []string
 
 	// Gateway configures the gateway. If its address is empty, the gateway runs only with Guests, and
@@ -129,11 +131,14 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.Database, "database", o.Database, "PostgreSQL database to use instead of the embedded etcd: "+
 		"postgres://USER@HOST/DATABASE, or the absolute path of a file that contains that URL.")
 	fs.StringVar(&o.Guests, "guests", o.Guests, "How to host the guests of requested contracts. A second account hosts them on "+
-		"this machine: as processes with local, or as virtual machines with qemu. If empty, contracts wait for your own fulfiller.")
-	fs.StringVar(&o.QEMUImage, "qemu-guests-image", o.QEMUImage, "Cloud image for --guests=qemu: the path of a qcow2 file, a "+
-		"URL that ends in #sha256=… or #sha512=…, or a directory with vmlinuz and initrd. Defaults to Debian 13, which is downloaded for the first guest.")
-	fs.StringSliceVar(&o.QEMUReach, "qemu-guests-reach", o.QEMUReach,
-		"Networks (CIDR) that the guests of --guests=qemu may connect to in addition to the internet.")
+		"this machine: as processes with local, as virtual machines with qemu, or as system containers with container, which requires root. "+
+		"If empty, contracts wait for your own fulfiller.")
+	for _, kind := range []string{GuestsQEMU, GuestsContainer} {
+		fs.StringVar(&o.QEMUImage, kind+"-guests-image", o.QEMUImage, "Cloud image for --guests="+kind+": the path of a qcow2 file, a "+
+			"URL that ends in #sha256=… or #sha512=…, or a directory with vmlinuz and initrd. Defaults to Debian 13, which is downloaded for the first guest.")
+		fs.StringSliceVar(&o.QEMUReach, kind+"-guests-reach", o.QEMUReach,
+			"Networks (CIDR) that the guests of --guests="+kind+" may connect to in addition to the internet.")
+	}
 	fs.StringVar(&o.Gateway.Listen, "gateway-listen", o.Gateway.Listen, "Address on which to serve routes, such as NAME.localhost, over HTTP. "+
 		"With --guests, defaults to "+gateway.DefaultAddress+", or to a free port if that port is in use.")
 	fs.StringSliceVar(&o.Gateway.TrustedProxies, "gateway-trusted-proxies", o.Gateway.TrustedProxies,

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -32,8 +33,8 @@ func (o *Options) Validate() error {
 	case o.Gateway.Listen != "" && !(o.Controller && o.ComputeContracts):
 		errs = append(errs, fmt.Errorf("--gateway-listen %q: requires the controller and the ComputeContract kind: remove "+
 			"--controller=false and --serve-computecontracts=false", o.Gateway.Listen))
-	case o.Guests != "" && o.Guests != GuestsLocal && o.Guests != GuestsQEMU:
-		errs = append(errs, fmt.Errorf("--guests %q: must be local, qemu or empty", o.Guests))
+	case !slices.Contains([]string{"", GuestsLocal, GuestsQEMU, GuestsContainer}, o.Guests):
+		errs = append(errs, fmt.Errorf("--guests %q: must be local, qemu, container or empty", o.Guests))
 	case o.Guests != "" && !(o.Controller && o.ComputeContracts):
 		errs = append(errs, fmt.Errorf("--guests %s: requires the controller and the ComputeContract kind: remove "+
 			"--controller=false and --serve-computecontracts=false", o.Guests))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +15,9 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/installation"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
+	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -77,16 +80,16 @@ const pinnedDefault = "https://cloud.debian.org/images/cloud/trixie/20261103-265
 func (o *Offer) images(standard hosting.OfferedImage) []hosting.OfferedImage {
 	images := slices.Clone(o.Images)
 	for i, image := range images {
-		if o.provider() == qemu.Name && image.Name == standard.Name && (image.Source == "" || strings.HasPrefix(image.Source, pinnedDefault)) {
+		if o.provider() != local.Name && image.Name == standard.Name && (image.Source == "" || strings.HasPrefix(image.Source, pinnedDefault)) {
 			images[i].Source, images[i].Description = standard.Source, cmp.Or(image.Description, standard.Description)
 		}
 	}
 	return images
 }
 
-// machineOptions returns the options of the qemu provider.
-func (o *Offer) machineOptions() *qemu.Options {
-	m := qemu.DefaultOptions()
+// machineOptions returns the options of the providers qemu and container.
+func (o *Offer) machineOptions() *machinehost.Options {
+	m := machinehost.DefaultOptions()
 	m.Reach, m.Deny, m.NestedVirtualization = o.Reach, o.Deny, o.NestedVirtualization
 	m.Bandwidth, m.DiskBandwidth = ptr.Deref(o.Bandwidth, m.Bandwidth), ptr.Deref(o.DiskBandwidth, m.DiskBandwidth)
 	if o.BlockedPorts != nil { // An empty list blocks no port.
@@ -95,7 +98,22 @@ func (o *Offer) machineOptions() *qemu.Options {
 	return &m
 }
 
-// machineKey returns the key for a setting of qemu.Options.
+// hostsPrivately reports whether the installation's own guests can have a private address, which its
+// requester and its gateway must then accept.
+func (c *Config) hostsPrivately() bool {
+	o := c.Offer
+	if o == nil || o.Relay != nil {
+		return false
+	}
+	address, err := netip.ParseAddr(o.Address)
+	return o.Address == "" || err == nil && !publicaddr.Is(address) && c.offersOnlyToItself()
+}
+
+func (c *Config) offersOnlyToItself() bool {
+	return slices.Equal(c.Offer.Requesters, []string{c.Account})
+}
+
+// machineKey returns the key for a setting of machinehost.Options.
 func machineKey(setting string) string {
 	return "offer." + cmp.Or(map[string]string{"disk-bandwidth": "diskBandwidth", "blocked-ports": "blockedPorts"}[setting], setting)
 }

@@ -9,8 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -63,6 +62,9 @@ func TestInvalidConfig(t *testing.T) {
 		{"guests: 2", "guests: 0", "offer.warmPool[0].guests: Invalid value: 0: must be 1 to 100"},
 		{"image: small", "image: large", `offer.warmPool[0].image: Invalid value: "large": the offer has no such image`},
 		{"address: bob.example.com", "provider: local", "offer.warmPool: the local provider does not support"},
+		{"address: bob.example.com", "provider: container", "the container provider does not support warmPool"},
+		{"[did:web:alice.example.com]", "[vouched]\n  provider: container", "they suit only accounts that you trust"},
+		{"address: bob.example.com", "provider: lxc", `offer.provider "lxc": must be qemu, container or local`},
 		{"EUR", "$", "offer.price.currency"},
 		{"address: bob.example.com", "ports: 80-90", `offer.ports "80-90": must be a range`},
 		{"address: bob.example.com", "deny: [router]", `offer.deny "router": must be an IPv4 address or CIDR`},
@@ -137,18 +139,18 @@ func TestAnExistingDataDirKeepsItsInvisibleCharacter(t *testing.T) {
 }
 
 func TestConfigLimitsMachines(t *testing.T) {
-	limitsOf := func(keys string) vm.Limits {
+	configOf := func(keys string) machinehost.Config {
 		c, err := parseConfig([]byte(validConfig + keys))
 		require.NoError(t, err)
-		var config qemu.Config
+		var config machinehost.Config
 		require.NoError(t, c.Offer.machineOptions().ApplyTo(&config, machineKey))
-		return config.Limits
+		return config
 	}
-	want := qemu.DefaultLimits()
-	require.Equal(t, want, limitsOf(""))
+	want := machinehost.DefaultLimits()
+	require.Equal(t, want, configOf("").Limits)
 	want.Bandwidth, want.DiskBandwidth, want.BlockedPorts = 10e6, 0, []uint16{25, 465}
-	require.Equal(t, want, limitsOf("  bandwidth: 80Mbit/s\n  diskBandwidth: 0\n  blockedPorts: [25, 465]\n"))
-	require.Empty(t, limitsOf("  blockedPorts: []\n").BlockedPorts)
+	require.Equal(t, want, configOf("  bandwidth: 80Mbit/s\n  diskBandwidth: 0\n  blockedPorts: [25, 465]\n").Limits)
+	require.Empty(t, configOf("  blockedPorts: []\n").Limits.BlockedPorts)
 }
 
 func TestEachWarningAndRemedyHasALine(t *testing.T) {

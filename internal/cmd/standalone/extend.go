@@ -40,7 +40,7 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 		return fmt.Errorf("%s already exists for the account %s, not %s: omit the account, or choose another --config", s.configPath(), old.Account, c.Account)
 	}
 	if s.offer && old.Offer == nil {
-		if err := s.checkHost(ctx); err != nil {
+		if err := s.checkHost(ctx, cmd.InOrStdin()); err != nil {
 			return err
 		}
 	}
@@ -74,7 +74,7 @@ func (s *setup) checkExtension(cmd *cobra.Command, old *Config) error {
 		return fmt.Errorf("%s already exists, and setup can add only an offer or a request that it lacks: edit the file, "+
 			"use the commands offer-to, request-from and login, or move the file away to set up again", s.configPath())
 	} else if !addsOffer && s.hostOptions != (hostOptions{}) {
-		return fmt.Errorf("%s already has an offer: remove --relay, --relay-key, --address, --ports and --image, and edit the file to change the offer", s.configPath())
+		return fmt.Errorf("%s already has an offer: remove --provider, --relay, --relay-key, --address, --ports and --image, and edit the file to change the offer", s.configPath())
 	}
 	var errs []error
 	for _, setting := range []struct {

@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	backupcontroller "socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/provider/container"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
@@ -43,7 +44,7 @@ func (c *Config) validateBackupDir() error {
 	}
 	below, _ := filepath.Rel(c.DataDir, c.BackupDir) // it fails only for a dataDir that validate reports
 	top, _, _ := strings.Cut(filepath.ToSlash(below), "/")
-	if slices.Contains(backedUp, top) || slices.Contains([]string{".", "etcd", local.Name, qemu.Name}, top) {
+	if slices.Contains(backedUp, top) || slices.Contains([]string{".", "etcd", local.Name, qemu.Name, container.Name}, top) {
 		return fmt.Errorf("%q: the service uses %s for other data: choose a directory outside dataDir, or remove the key", c.BackupDir, c.path(top))
 	}
 	return nil

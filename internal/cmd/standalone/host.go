@@ -22,8 +22,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
-	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -34,10 +32,12 @@ import (
 const defaultGuestDisk = 10 << 30
 
 // hostOptions contains the flags that describe an offer.
-type hostOptions struct{ relay, relayKey, address, ports, image string }
+type hostOptions struct{ provider, relay, relayKey, address, ports, image string }
 
 func (o *hostOptions) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
+	flags.StringVar(&o.provider, "provider", "", "How guests run: as virtual machines with qemu, or as containers that share this machine's kernel with container. "+
+		"Defaults to qemu, but on a machine without KVM the command asks.")
 	flags.StringVar(&o.relay, "relay", "", "SSH server (USER@HOST or USER@HOST:PORT) on which to publish the guests' ports, for a machine behind NAT.")
 	flags.StringVar(&o.relayKey, "relay-key", "", "Private key without a passphrase that logs in to --relay. It is copied to the data directory.")
 	flags.StringVar(&o.address, "address", "", "Host name or IP address at which requesters reach this machine. Defaults to its public IPv4 address, if it has one.")
@@ -47,7 +47,7 @@ func (o *hostOptions) addFlags(cmd *cobra.Command) {
 }
 
 // checkHost checks that the machine can host guests, and fills in the offer.
-func (s *setup) checkHost(ctx context.Context) error {
+func (s *setup) checkHost(ctx context.Context, in io.Reader) error {
 	o := s.config.Offer
 	o.Ports = cmp.Or(s.ports, defaultPorts)
 	if _, _, err := parsePorts(o.Ports); err != nil {
@@ -64,7 +64,7 @@ func (s *setup) checkHost(ctx context.Context) error {
 		o.Images[0] = hosting.OfferedImage{Name: image.Name} // each release supplies the source
 	}
 	s.line("Image", "%s", cmp.Or(image.Description, image.Name))
-	if err := s.config.checkQEMU(ctx, &s.report); err != nil {
+	if err := s.chooseProvider(ctx, in); err != nil {
 		return err
 	}
 	memory, free, err := machineSize(existingParent(s.config.DataDir))
@@ -98,40 +98,6 @@ func checkImage(path string) error {
 		return fmt.Errorf("%q is neither a qcow2 file nor a directory with vmlinuz and initrd: convert other formats with qemu-img", path)
 	}
 	return nil
-}
-
-// checkQEMU boots a test machine in the same way that the service boots a guest.
-func (c *Config) checkQEMU(ctx context.Context, r *report) error {
-	dir, err := os.MkdirTemp("", "infra-setup-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir) //nolint:errcheck // it is empty
-	guests, err := c.newProvider(qemu.Config{Config: supervisor.Config{Dir: dir}})
-	if err != nil {
-		return err
-	}
-	warning, err := guests.Warning(ctx)
-	switch err = errors.Join(err, guests.Close()); {
-	case err != nil:
-		return err
-	case warning == nil:
-		r.line("QEMU", "works with KVM, and isolates each machine")
-	case warning.Reason == qemu.ReasonEmulated:
-		r.line("QEMU", "works without KVM%s", warningLines(warning.Message))
-	default:
-		r.line("QEMU", "works with KVM%s", warningLines(warning.Message))
-	}
-	return nil
-}
-
-// warningLines starts a new line for each problem and each remedy in the provider's warning.
-func warningLines(message string) string {
-	var out strings.Builder
-	for problem := range strings.SplitSeq(message, "; ") {
-		out.WriteString("\nWarning: " + strings.Replace(problem, ": ", ":\n  ", 1))
-	}
-	return out.String()
 }
 
 // capacityFor returns the capacity to offer: all cores, half of the memory, and half of the free
@@ -190,16 +156,22 @@ func (o *Offer) probeRelay(ctx context.Context, r *report, config relay.Config, 
 // checkAddress finds and tests the address at which requesters reach this machine.
 func (s *setup) checkAddress(ctx context.Context) error {
 	o := s.config.Offer
-	if o.Address = cmp.Or(s.address, publicAddress()); o.Address == "" {
+	o.Address = cmp.Or(s.address, publicAddress())
+	if o.Address == "" && s.config.offersOnlyToItself() {
+		s.line("Address", "guests are reachable only from this machine. To reach them from your network, set offer.address")
+		return nil
+	}
+	if o.Address == "" {
 		return errors.New("this machine has no public IPv4 address, so requesters cannot reach its guests: specify --relay USER@HOST and --relay-key, " +
 			"or --address if your router forwards the ports or the requesters are on your network")
 	}
-	return o.probeAddress(ctx, &s.report, "--", nil)
+	return s.config.probeAddress(ctx, &s.report, "--", nil)
 }
 
 // probeAddress connects to the offer's address at a port that no guest uses. An error names a
 // setting with the given prefix, as a flag or as a key.
-func (o *Offer) probeAddress(ctx context.Context, r *report, prefix string, used []int) error {
+func (c *Config) probeAddress(ctx context.Context, r *report, prefix string, used []int) error {
+	o := c.Offer
 	ports := cmp.Or(o.Ports, defaultPorts)
 	first, last, _ := parsePorts(ports)
 	for port := last; port >= first; port-- {
@@ -222,7 +194,9 @@ func (o *Offer) probeAddress(ctx context.Context, r *report, prefix string, used
 		} else if err != nil {
 			r.line("Address", "Warning: %s does not lead to this machine from here. Check that TCP ports %s are forwarded", o.Address, ports)
 		}
-		warnIfPrivate(ctx, r, o.Address)
+		if !c.hostsPrivately() {
+			warnIfPrivate(ctx, r, o.Address)
+		}
 		return listener.Close()
 	}
 	return fmt.Errorf("%sports %s: all of these ports are in use: choose another range", prefix, ports)

@@ -85,6 +85,8 @@ func TestSetupAddsAnOfferOnlyAfterItsChecks(t *testing.T) {
 	before := m.read(m.config)
 	m.fails("infra-apiserver standalone setup --offer-to vouched --config "+m.config, "offer-to", "vouched")
 	m.fails("neither a qcow2 file", "setup", "--offer-to=vouched", "--image=doc.go")
+	m.fails("name each account, or use --provider qemu", "setup", "--offer-to=vouched", "--provider=container")
+	m.fails(`--provider "lxc": must be qemu or container`, "setup", "--offer-to=vouched", "--provider=lxc")
 	require.Equal(t, before, m.read(m.config))
 
 	// The remaining checks require QEMU, so the test supplies their result.

@@ -25,7 +25,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/provider/container"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/relay"
@@ -159,7 +161,7 @@ func (c *Config) components() (installation.Components, error) {
 		if err != nil {
 			return components, err
 		}
-		private := c.AllowPrivateAddresses || c.Offer != nil && c.Offer.provider() == local.Name
+		private := c.AllowPrivateAddresses || c.hostsPrivately()
 		controllers.Deployments, controllers.Requester = true, &requester.Rules{Bidders: r.Bidders, MaxPrice: price, AllowPrivate: private}
 		controllers.Backups.S3Config = c.BackupS3Config
 		controllers.Backups.AllowPrivate = c.AllowPrivateAddresses
@@ -206,9 +208,9 @@ func describe(accounts []string) string { return cmp.Or(strings.Join(accounts, "
 // addHost adds the provider and the relay.
 func (c *Config) addHost(m *manager.Config) error {
 	o, kind := c.Offer, c.Offer.provider()
-	config := qemu.Config{
+	config := machinehost.Config{
 		Config:     supervisor.Config{Dir: c.path(kind)},
-		Advertised: c.computeOffer().Spec.Address, TolerateMissingQEMU: true,
+		Advertised: c.computeOffer().Spec.Address, TolerateMissingPrograms: true,
 	}
 	if o.Address != "" {
 		config.Address = "0.0.0.0"
@@ -222,7 +224,7 @@ func (c *Config) addHost(m *manager.Config) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.path(relayKeyFile), err)
 		}
-		tunnel.Dial = qemu.Dialer(qemu.DefaultFirstUID)
+		tunnel.Dial = machinehost.Dialer(machinehost.DefaultFirstUID)
 		tunnel.Owner = func(port int) string { return supervisor.PortOwner(c.path(kind), port) }
 		m.Relay = relay.New(tunnel, func() ([]int, error) { return supervisor.ClaimedPorts(c.path(kind)) })
 		config.ReservePort, config.PublicAddress = m.Relay.Reserve, m.Relay.PublicAddress
@@ -236,7 +238,7 @@ func (c *Config) addHost(m *manager.Config) error {
 }
 
 // newProvider returns the offer's provider.
-func (c *Config) newProvider(config qemu.Config) (*supervisor.Provider, error) {
+func (c *Config) newProvider(config machinehost.Config) (*supervisor.Provider, error) {
 	o := c.Offer
 	first, last, err := parsePorts(o.Ports)
 	if err != nil {
@@ -254,7 +256,13 @@ func (c *Config) newProvider(config qemu.Config) (*supervisor.Provider, error) {
 	if o.provider() == local.Name {
 		return local.New(config.Config, c.Account)
 	}
-	return o.machineOptions().NewProvider(config)
+	if err := o.machineOptions().ApplyTo(&config, machineKey); err != nil {
+		return nil, err
+	}
+	if o.provider() == container.Name {
+		return container.New(config)
+	}
+	return qemu.New(config)
 }
 
 // relayConfig returns the relay's configuration for a validated offer and a private key. The
@@ -289,6 +297,12 @@ func offerClient(server *rest.Config) (*hostingclient.HostingV1alpha1Client, err
 	return hostingclient.NewForConfig(config)
 }
 
+// hasDisks reports whether an offer's provider may have guests, a warm pool or kept disks.
+func (c *Config) hasDisks(offer *hosting.ComputeOffer) bool {
+	dirs, err := supervisor.GuestDirs(c.path(offer.Spec.Provider))
+	return offer.Status.Guests > 0 || len(dirs) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
+}
+
 // applyOffer makes the ComputeOffer match the configuration, but leaves its drain setting
 // unchanged. It refuses a change that would leave guests without a controller.
 func (c *Config) applyOffer(ctx context.Context, server *rest.Config) error {
@@ -307,9 +321,12 @@ func (c *Config) applyOffer(ctx context.Context, server *rest.Config) error {
 			return err
 		case err != nil:
 			return err
-		case c.Offer == nil || c.Offer.provider() != offer.Spec.Provider:
+		case c.Offer == nil:
 			return fmt.Errorf("the configuration no longer has the offer with provider %s, which may have guests: undo the change, start the service, "+
 				"run kubectl delete computeoffer %s, and then change the configuration again", offer.Spec.Provider, name)
+		case c.Offer.provider() != offer.Spec.Provider && c.hasDisks(offer):
+			return fmt.Errorf("offer.provider %s: the provider %s still has guests or kept disks: undo the change, start the service, wait until "+
+				"kubectl infra host lists neither, and then change the configuration again", c.Offer.provider(), offer.Spec.Provider)
 		}
 		drain := offer.Spec.Drain
 		offer.Spec = c.computeOffer().Spec

@@ -16,6 +16,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/provider/container"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
@@ -38,11 +40,12 @@ func (c *cli) newSetup() *cobra.Command {
 		Use:   "setup [HANDLE | DID]",
 		Short: "Check this machine, log in to your account and write the configuration",
 		Long: "Check this machine, log in to your account and write the configuration. Nothing is written unless all checks pass.\n\n" +
-			"To offer guests, the command checks KVM, QEMU, the disk and how requesters can reach the machine. It then offers all " +
+			"To offer guests, the command checks KVM and QEMU or containers, the disk and how requesters can reach the machine. It then offers all " +
 			"cores, half of the memory and half of the free disk space, to the accounts that you name and to nobody else.\n\n" +
 			"On an existing installation, the command adds the offer or the request that the configuration lacks. It keeps the login " +
 			"and the rest of the file, so you can omit the account.",
 		Example: "  sudo infra-apiserver standalone setup alice.example.com --request-from bob.example.com\n" +
+			"  sudo infra-apiserver standalone setup alice.example.com --offer-to alice.example.com --request-from alice.example.com\n" +
 			"  sudo infra-apiserver standalone setup bob.example.com --offer-to alice.example.com --relay tunnel@relay.example.com --relay-key relay-key\n" +
 			"  sudo infra-apiserver standalone setup --offer-to carol.example.com --address alice.example.com",
 		Args: cobra.MaximumNArgs(1),
@@ -96,7 +99,7 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 		return err
 	}
 	if c.Offer != nil {
-		if err := s.checkHost(ctx); err != nil {
+		if err := s.checkHost(ctx, cmd.InOrStdin()); err != nil {
 			return err
 		}
 	}
@@ -130,7 +133,9 @@ func (s *setup) checkFlags() (err error) {
 	case (s.relay == "") != (s.relayKey == ""):
 		return errors.New("--relay and --relay-key must be used together: specify the relay, and a private key that it accepts")
 	case !s.offer && s.hostOptions != (hostOptions{}):
-		return errors.New("--relay, --relay-key, --address, --ports and --image apply only to an offer: add --offer-to HANDLE, or remove them")
+		return errors.New("--provider, --relay, --relay-key, --address, --ports and --image apply only to an offer: add --offer-to HANDLE, or remove them")
+	case s.provider != "" && s.provider != qemu.Name && s.provider != container.Name:
+		return fmt.Errorf("--provider %q: must be qemu or container", s.provider)
 	case s.config.Port < 1 || s.config.Port > 65535:
 		return fmt.Errorf("--port %d: must be from 1 to 65535", s.config.Port)
 	}

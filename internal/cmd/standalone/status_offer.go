@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/provider/container"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/util/guestsize"
@@ -118,7 +119,14 @@ func (s *status) reportProvider(ctx context.Context, r *report) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, qemuTimeout)
 	defer cancel()
-	r.check("QEMU", s.config.checkQEMU(ctx, r))
+	switch warning, err := s.config.probeProvider(ctx); {
+	case err == nil:
+		describeProvider(r, warning)
+	case o.provider() == container.Name:
+		r.check("Guests", err)
+	default:
+		r.check("QEMU", err)
+	}
 	for i, image := range o.Images {
 		if source, err := url.Parse(image.Source); err == nil && source.Scheme == "file" {
 			if err := checkImage(source.Path); err != nil {
@@ -156,7 +164,7 @@ func (s *status) reportReachability(ctx context.Context, r *report) {
 			}
 		}
 	case o.Address != "":
-		r.check("Address", o.probeAddress(ctx, r, "offer.", used))
+		r.check("Address", s.config.probeAddress(ctx, r, "offer.", used))
 	default:
 		r.line("Address", "guests are reachable only from this machine")
 	}

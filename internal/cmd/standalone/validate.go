@@ -15,7 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/provider/container"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
@@ -25,7 +27,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// defaultPorts is the qemu provider's default port range.
+// defaultPorts is the default range of the guests' ports.
 const defaultPorts = "20000-29999"
 
 // problems collects validation errors.
@@ -111,7 +113,7 @@ func (c *Config) validateOffer(p *problems) {
 	p.check("offer.ports", err)
 	_, _, err = parsePorts(o.SharedPorts)
 	p.check("offer.sharedPorts", err)
-	*p = append(*p, o.machineOptions().ApplyTo(&qemu.Config{}, machineKey))
+	*p = append(*p, o.machineOptions().ApplyTo(&machinehost.Config{}, machineKey))
 	switch o.provider() {
 	case local.Name:
 		c.validateLocalOffer(p)
@@ -121,14 +123,18 @@ func (c *Config) validateOffer(p *problems) {
 			p.add(`offer.provider: is not set and defaults to qemu, which has no image "host": add provider: local, or use images: [{name: %s}]`, installation.DefaultImage().Name)
 			return
 		}
+	case container.Name:
+		if len(o.WarmPool) > 0 || o.DiskBandwidth != nil || o.NestedVirtualization {
+			p.add("offer: the container provider does not support warmPool, diskBandwidth or nestedVirtualization: remove them, or use the provider qemu")
+		}
 	default:
-		p.add("offer.provider %q: must be qemu or local", o.Provider)
+		p.add("offer.provider %q: must be qemu, container or local", o.Provider)
 		return
 	}
 	for i, image := range offer.Spec.Images {
-		p.check(fmt.Sprintf("offer.images[%d].source:", i), qemu.CheckSource(image.Source))
+		p.check(fmt.Sprintf("offer.images[%d].source:", i), machinehost.CheckSource(image.Source))
 	}
-	if (o.Relay == nil) == (o.Address == "") {
+	if (o.Relay == nil) == (o.Address == "") && (o.Relay != nil || !c.offersOnlyToItself()) {
 		p.add("offer: set either address, at which requesters reach this machine, or relay")
 	}
 	if o.Relay != nil {

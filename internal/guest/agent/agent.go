@@ -46,7 +46,7 @@ type Config struct {
 	// the agent uses the system's cloud-init and OpenSSH, if they are installed, and keeps its own
 	// port open in the firewall.
 	System bool
-	// Machine is true in a virtual machine of the qemu provider.
+	// Machine is true in a guest of the provider qemu or container.
 	Machine bool
 	// Notify sends a message to a provider that cannot read the state directory. It is nil for
 	// other providers.

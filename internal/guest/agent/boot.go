@@ -40,5 +40,8 @@ func BeginBoot(state string, seed *Seed) error {
 	if err := os.MkdirAll(state, 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(path, []byte(boot), 0o600)
+	if err := atomicfile.Write(path, []byte(boot), 0o600); !errors.Is(err, unix.ENOSPC) {
+		return err
+	}
+	return nil // The owner of a full disk must be able to log in.
 }

@@ -103,7 +103,7 @@ func (a *Agent) updateTable(table *guest.Table) error {
 		return nil
 	}
 	for i, target := range table.Targets {
-		// A machine of the qemu provider reaches its host's loopback interface through its gateway.
+		// A machine reaches its host's loopback interface through its gateway.
 		if port, ok := strings.CutPrefix(target.Endpoint, "127.0.0.1:"); ok && a.Machine {
 			table.Targets[i].Endpoint = guest.Network.Gateway.String() + ":" + port
 		}

@@ -12,9 +12,9 @@ import (
 // peersFile lists the endpoints of all guests of the deployment.
 const peersFile = "/etc/infra/peers"
 
-// inMachine is a command that succeeds only in a guest of the qemu provider. It also checks for the
-// disk device, to exclude a sandbox that runs inside such a guest.
-const inMachine = `/bin/sh -c 'test -b /dev/vda && grep -qx ` + guest.MachineLine + ` /sys/class/virtio-ports/*/name'`
+// inMachine is a command that succeeds only in a guest of the provider qemu or container. It also checks
+// for the disk device, to exclude a sandbox that runs inside such a guest.
+const inMachine = `/bin/sh -c 'test -S ` + guest.ContainerLine + ` || test -b /dev/vda && grep -qx ` + guest.MachineLine + ` /sys/class/virtio-ports/*/name'`
 
 // WritePeers atomically replaces the guest's list of peers. It uses only the shell, so it works
 // with every version of the agent. The shell command checks the size of the new list, so that the

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/netip"
 	"os"
 	"os/signal"
@@ -80,7 +81,9 @@ func runMachine(config agent.Config, console string) error {
 		config.Notify(guest.HostMessage{End: end})
 		return powerMachine(agent.PoweredOff)
 	}
-	go clock.Keep(ctx)
+	if !inSystemContainer() {
+		go clock.Keep(ctx)
+	}
 	how, err := agent.Run(ctx, config)
 	if err != nil || how == agent.Stopped && !stopRequested.Load() && os.Getpid() != 1 {
 		return err // the service manager may restart the agent
@@ -139,9 +142,17 @@ func powerMachine(how agent.ShutdownKind) error {
 	return unix.Exec(program, []string{"systemctl", command}, os.Environ())
 }
 
+func inSystemContainer() bool {
+	_, err := os.Stat(guest.ContainerLine)
+	return err == nil
+}
+
 // openLine opens the serial port to the host. It finds the port by name, because the kernel assigns
-// the device number.
-func openLine() (*os.File, error) {
+// the device number. A system container has a socket instead.
+func openLine() (io.ReadWriter, error) {
+	if inSystemContainer() {
+		return net.Dial("unix", guest.ContainerLine) //nolint:noctx // does not block
+	}
 	const ports = "/sys/class/virtio-ports"
 	entries, err := os.ReadDir(ports)
 	for _, e := range entries {

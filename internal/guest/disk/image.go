@@ -41,7 +41,7 @@ func WriteImage(from, volume string, size int64) error {
 		return err
 	}
 	defer source.Close() //nolint:errcheck // only read
-	content, err := open(source)
+	content, err := Open(source)
 	if err != nil {
 		return fmt.Errorf("%s: %w", source.Name(), err)
 	}
@@ -61,9 +61,9 @@ func WriteImage(from, volume string, size int64) error {
 	return atomicfile.Sync(volume)
 }
 
-// open opens a disk image. It rejects an image that has a backing file. Such an image could expose
+// Open opens a disk image. It rejects an image that has a backing file. Such an image could expose
 // any file in the container by naming it as the backing file.
-func open(f *os.File) (image.Image, error) {
+func Open(f *os.File) (image.Image, error) {
 	disk, err := qcow2.Open(f, func(io.ReaderAt, image.Type) (image.Image, error) {
 		return &raw.Raw{}, errors.New("disks with a backing file are not supported")
 	})

@@ -21,27 +21,28 @@ func connect() error {
 	return os.WriteFile("/etc/resolv.conf", []byte("nameserver "+n.Gateway.String()+"\n"), 0o644) //nolint:gosec // every user reads it
 }
 
-// configure assigns an IPv4 address to the first network device, and sets the default route.
+// configure calls Configure for the first network device.
 func configure(address netip.Prefix, gateway netip.Addr) error {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return err
+	}
+	for i := range interfaces {
+		if interfaces[i].Flags&net.FlagLoopback == 0 && len(interfaces[i].HardwareAddr) > 0 {
+			return Configure(interfaces[i].Name, address, gateway)
+		}
+	}
+	return errors.New("no network device was found: does the initrd have the driver virtio_net?")
+}
+
+// Configure assigns an IPv4 address to a network device, starts that device and the loopback
+// interface, and sets the default route.
+func Configure(device string, address netip.Prefix, gateway netip.Addr) error {
 	s, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(s) //nolint:errcheck // nothing was written
-	interfaces, err := net.Interfaces()
-	if err != nil {
-		return err
-	}
-	var device string
-	for i := range interfaces {
-		if interfaces[i].Flags&net.FlagLoopback == 0 && len(interfaces[i].HardwareAddr) > 0 {
-			device = interfaces[i].Name
-			break
-		}
-	}
-	if device == "" {
-		return errors.New("no network device was found: does the initrd have the driver virtio_net?")
-	}
 	mask := netip.AddrFrom4([4]byte(net.CIDRMask(address.Bits(), 32)))
 	for _, step := range []struct {
 		device  string

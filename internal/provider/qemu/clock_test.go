@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -23,27 +23,16 @@ import (
 // amount.
 const pauseTime = 20 * time.Second
 
-// smallDisk returns a directory on a file system that a test can fill.
-func smallDisk(t *testing.T, size string) string {
-	t.Helper()
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
-		t.Fatalf("this test mounts a file system: run it as root: %v", err)
-	}
-	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
-	return dir
-}
-
 func TestTheClockIsCorrectedAfterAPause(t *testing.T) {
-	dir := smallDisk(t, "256m")
-	r, p := rent(t, dir, "web", workload(t)), start(t, dir)
-	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	dir := testmachine.SmallDisk(t, "256m")
+	r, p := testmachine.Rent(t, dir, "web", workload(t)), start(t, dir)
+	g := testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
 	checkClockAfterPause(t, dir, p, r, &g)
 }
 
 // checkClockAfterPause pauses a machine by filling the file system at dir. It then frees the space,
 // and checks that the guest corrects its clock.
-func checkClockAfterPause(t *testing.T, dir string, p *supervisor.Provider, r *rented, g *provider.Guest) {
+func checkClockAfterPause(t *testing.T, dir string, p *supervisor.Provider, r *testmachine.Rented, g *provider.Guest) {
 	t.Helper()
 	filler := filepath.Join(dir, "filler")
 	if err := exec.CommandContext(t.Context(), "dd", "if=/dev/zero", "of="+filler, "bs=1M").Run(); err == nil {
@@ -51,17 +40,17 @@ func checkClockAfterPause(t *testing.T, dir string, p *supervisor.Provider, r *r
 	}
 	written := make(chan error, 1)
 	go func() {
-		_, err := r.shell(g, "$(command -v busybox) dd if=/dev/urandom of=/root/file bs=1M count=4 conv=fsync")
+		_, err := r.Shell(g, "$(command -v busybox) dd if=/dev/urandom of=/root/file bs=1M count=4 conv=fsync")
 		written <- err
 	}()
-	r.await(p, "a pause", func(g *provider.Guest) bool { return g.Reason == provider.CodeHostDiskFull })
+	r.Await(p, "a pause", func(g *provider.Guest) bool { return g.Reason == provider.CodeHostDiskFull })
 	time.Sleep(pauseTime)
 	must(t, os.Remove(filler))
 	must(t, <-written)
 
 	testwait.Until(t, "the correction of the clock", func() error {
 		before := time.Now()
-		output, err := r.shell(g, "$(command -v busybox) date +%s")
+		output, err := r.Shell(g, "$(command -v busybox) date +%s")
 		must(t, err)
 		seconds, err := strconv.ParseInt(strings.TrimSpace(output), 10, 64)
 		must(t, err)

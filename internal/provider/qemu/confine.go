@@ -2,15 +2,14 @@ package qemu
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"time"
 
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -61,10 +60,7 @@ func (k *kind) probeHost(ctx context.Context) (*host, error) {
 			return nil, err
 		}
 	}
-	if _, err := os.Stat("/run/systemd/system"); root && err == nil { // see sd_booted(3)
-		command := append(scope("probe", 1, 0), "true")
-		h.scopes = exec.CommandContext(ctx, command[0], command[1:]...).Run() == nil //nolint:gosec // a fixed command
-	}
+	h.scopes = machinehost.ScopeWorks(ctx, scope("probe", 1, 0))
 	return h, ctx.Err()
 }
 
@@ -80,6 +76,17 @@ func (k *kind) probeAccelerator(ctx context.Context, ownUser bool) (vm.Support, 
 func (k *kind) usesKVM() bool {
 	h := k.host.Load()
 	return h != nil && h.Accelerator == vm.KVM
+}
+
+// Isolation implements supervisor.Kind.
+func (k *kind) Isolation() string {
+	switch {
+	case k.host.Load() == nil:
+		return ""
+	case k.usesKVM():
+		return provider.IsolationVM
+	}
+	return provider.IsolationEmulated
 }
 
 // retryKVM switches from emulation to KVM if KVM works now. It never removes an isolation feature.
@@ -117,21 +124,10 @@ func (h *host) warning() *provider.Warning {
 	return &provider.Warning{Reason: reason, Message: strings.Join(problems, "; ")}
 }
 
-// scope returns a prefix for a command line. The prefix runs the program in a new systemd scope,
-// and does not fork. The scope is a cgroup outside the controller's unit, so restarting that unit
-// does not affect the machine. When the host shuts down, systemd sends SIGTERM to the scope before
-// the host's disks are unmounted.
+// scope returns the prefix for a command line that runs a machine of the given size in a systemd scope.
 func scope(name string, cpus int, memory int64) []string {
 	// QEMU, its translation cache and the network's buffers require memory and CPU time of their own.
 	const overhead = 768 << 20
-	return []string{
-		"systemd-run", "--scope", "--quiet", "--collect", "--slice=machine.slice",
-		"--unit=infra-vm-" + name + "-" + strings.ToLower(rand.Text()[:8]), "--description=Virtual machine " + name,
-		"--property=After=local-fs.target remote-fs.target network.target",
-		fmt.Sprintf("--property=TimeoutStopSec=%d", exitTimeout/time.Second),
-		fmt.Sprintf("--property=MemoryMax=%d", memory+memory/32+overhead),
-		fmt.Sprintf("--property=CPUQuota=%d%%", 100*cpus+50),
-		fmt.Sprintf("--property=TasksMax=%d", 512+cpus),
-		"--",
-	}
+	return machinehost.Scope(helper, name, exitTimeout,
+		fmt.Sprintf("MemoryMax=%d", memory+memory/32+overhead), fmt.Sprintf("CPUQuota=%d%%", 100*cpus+50), fmt.Sprintf("TasksMax=%d", 512+cpus))
 }

@@ -3,18 +3,15 @@
 package qemu_test
 
 import (
-	"encoding/json"
-	"os"
 	"path/filepath"
-	"strings"
-	"syscall"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
-	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
@@ -38,11 +35,11 @@ func workload(t *testing.T) v1alpha1.Workload {
 }
 
 // start creates a provider for the guests in dir. The guests stop when the provider is closed.
-func start(t *testing.T, dir string, change ...func(*qemu.Config)) *supervisor.Provider {
+func start(t *testing.T, dir string, change ...func(*machinehost.Config)) *supervisor.Provider {
 	t.Helper()
-	c := qemu.Config{
+	c := machinehost.Config{
 		Config:  supervisor.Config{Dir: dir, Agent: bin(t, "infra-guest"), StopGuestsOnExit: true},
-		Program: bin(t, "infra-vm"), Limits: qemu.DefaultLimits(), FirstUID: qemu.DefaultFirstUID,
+		Program: bin(t, "infra-vm"), Limits: machinehost.DefaultLimits(), FirstUID: machinehost.DefaultFirstUID,
 	}
 	for _, f := range change {
 		f(&c)
@@ -68,19 +65,6 @@ func names(t *testing.T, pattern string) []string {
 	return out
 }
 
-// machines returns the /proc path of each infra-vm process whose guest is stored in dir.
-func machines(t *testing.T, dir string) []string {
-	t.Helper()
-	var out []string
-	for _, path := range names(t, "/proc/[0-9]*/cmdline") {
-		line, err := os.ReadFile(path) // The process may have exited.
-		if err == nil && strings.HasPrefix(string(line), bin(t, "infra-vm")) && strings.Contains(string(line), dir) {
-			out = append(out, path)
-		}
-	}
-	return out
-}
-
 func TestContract(t *testing.T) { providertest.Run(t, harness) }
 
 func TestPoolContract(t *testing.T) { providertest.RunPool(t, harness) }
@@ -97,35 +81,7 @@ func TestKeepContract(t *testing.T) {
 func harness(t *testing.T) providertest.Harness {
 	t.Helper()
 	dir := t.TempDir()
-	return providertest.Harness{
-		Workload: workload(t),
-		Provider: func() provider.Provider { return start(t, dir) },
-		Disks:    func() []string { return testguest.Disks(t, dir) },
-		Inventory: func() (guests, others []string) {
-			return machines(t, dir), names(t, filepath.Join(dir, "ports", "*"))
-		},
-		Interrupt: func(steps int, call func(provider.Provider) error) bool {
-			step, run := providertest.CrashAfter(steps)
-			p := start(t, dir, func(c *qemu.Config) { c.Step = func(name string) { step(name) } })
-			crashed, err := run(func() error { return call(p) })
-			step = func(string) {} // Close must not crash.
-			if err != nil {
-				t.Error(err)
-			}
-			return crashed
-		},
-		Stop: func(r provider.Ref, guest string) {
-			data, err := os.ReadFile(filepath.Join(dir, "deployments", r.Workspace, r.Identity, "guests", guest+".json"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			var record struct{ Process struct{ PID int } }
-			if err := json.Unmarshal(data, &record); err != nil {
-				t.Fatal(err)
-			}
-			if err := syscall.Kill(record.Process.PID, syscall.SIGKILL); err != nil {
-				t.Error(err)
-			}
-		},
-	}
+	return testmachine.Harness(t, dir, workload(t), func(step func(string)) provider.Provider {
+		return start(t, dir, func(c *machinehost.Config) { c.Step = step })
+	})
 }

@@ -9,25 +9,26 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/check/checktest"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/internal/testutil/testtransfer"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-func (r *rented) transfers(g *provider.Guest) *testtransfer.Guest {
-	r.t.Helper()
-	return testtransfer.Dial(r.t, client.Config{Endpoint: address(g, v1alpha1.EndpointSSH), HostKeys: g.SSHHostKeys, Signer: r.key})
+func transfers(t *testing.T, r *testmachine.Rented, g *provider.Guest) *testtransfer.Guest {
+	t.Helper()
+	return testtransfer.Dial(t, client.Config{Endpoint: testmachine.Address(g, v1alpha1.EndpointSSH), HostKeys: g.SSHHostKeys, Signer: r.Key})
 }
 
 // A machine whose agent is the init process must support checks, backups, restores, pauses and fences.
 func TestData(t *testing.T) {
 	dir := t.TempDir()
-	r := rent(t, dir, "web", workload(t))
-	g := run(t, start(t, dir), r.Deployment, 1, v1alpha1.GuestRunning)
+	r := testmachine.Rent(t, dir, "web", workload(t))
+	g := testmachine.Run(t, start(t, dir), r.Deployment, 1, v1alpha1.GuestRunning)
 	t.Run("checks", func(t *testing.T) {
-		checktest.Run(t, client.Config{Endpoint: address(&g, v1alpha1.EndpointSSH), HostKeys: g.SSHHostKeys, Signer: r.key})
+		checktest.Run(t, client.Config{Endpoint: testmachine.Address(&g, v1alpha1.EndpointSSH), HostKeys: g.SSHHostKeys, Signer: r.Key})
 	})
-	r.transfers(&g).CheckAll()
+	transfers(t, r, &g).CheckAll()
 }
 
 // addDatabaseUser is a command that a package's installation script would run.
@@ -64,11 +65,11 @@ systemd-run --quiet --socket-property=ListenStream=127.0.0.1:7000 touch /run/sta
 
 // checkFenceOnDebian pauses and fences a service, and then kills it. systemd must start nothing
 // during the fence, and a user must still be able to log in.
-func checkFenceOnDebian(t *testing.T, r *rented, machine *provider.Guest, g *testtransfer.Guest) {
+func checkFenceOnDebian(t *testing.T, r *testmachine.Rented, machine *provider.Guest, g *testtransfer.Guest) {
 	t.Helper()
 	g.Run(startUnits)
 	id := g.CheckPauseAndFence()
-	r.expect(machine, "touch /run/armed; : </dev/tcp/127.0.0.1/7000; echo connected", "connected")
+	r.Expect(machine, "touch /run/armed; : </dev/tcp/127.0.0.1/7000; echo connected", "connected")
 	g.CheckKill()
 	g.Expect("sleep 5; find /run -maxdepth 1 -name 'started-*'", "")
 	if got := g.FenceID(); got != id {

@@ -9,7 +9,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -46,39 +48,39 @@ cat memory.max cpu.max pids.max
 // minutes without KVM. The guest restarts once, after a fence has killed its processes.
 func TestDebian(t *testing.T) {
 	image, dir := bin(t, "machine/cloud.qcow2"), t.TempDir()
-	mock, allowed := private(t)
-	r := rent(t, dir, "web", v1alpha1.Workload{
+	mock, allowed := testmachine.PrivateServer(t)
+	r := testmachine.Rent(t, dir, "web", v1alpha1.Workload{
 		Image: "file://" + image + "#sha256=" + digest(t, "sha256", image), Storage: new(resource.MustParse("1Gi")), // half of the image's size
 	})
-	reach := func(c *qemu.Config) { c.Reach = []netip.Prefix{allowed} }
+	reach := func(c *machinehost.Config) { c.Reach = []netip.Prefix{allowed} }
 	p := start(t, dir, reach)
-	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
-	r.expect(&g, "cloud-init status --wait", "status: done")
-	r.expect(&g, "blockdev --getsize64 /dev/disk/by-id/virtio-disk", "2147483648")
+	g := testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	r.Expect(&g, "cloud-init status --wait", "status: done")
+	r.Expect(&g, "blockdev --getsize64 /dev/disk/by-id/virtio-disk", "2147483648")
 
-	data := r.transfers(&g)
+	data := transfers(t, r, &g)
 	data.CheckRoundTrip()
 	checkOwnersOnDebian(t, data)
 	checkFenceOnDebian(t, r, &g, data)
 	must(t, p.Close())
-	if console := r.read("/state/console.log"); !strings.Contains(console, "Power down") {
+	if console := r.Read("/state/console.log"); !strings.Contains(console, "Power down") {
 		t.Errorf("the fenced machine did not power down: %s", console[max(0, len(console)-5000):])
 	}
 	p = start(t, dir, reach)
-	g = run(t, p, r.Deployment, 2, v1alpha1.GuestRunning)
-	r.expect(&g, "systemctl is-system-running --wait && test -s /root/busy/log", "running")
+	g = testmachine.Run(t, p, r.Deployment, 2, v1alpha1.GuestRunning)
+	r.Expect(&g, "systemctl is-system-running --wait && test -s /root/busy/log", "running")
 
 	connect := "curl --silent --show-error --write-out %{http_code} " + mock
-	r.expect(&g, connect, "200")
-	r.expect(&g, withIfupdown+connect, "200")
+	r.Expect(&g, connect, "200")
+	r.Expect(&g, withIfupdown+connect, "200")
 
 	controller := "'" + strings.Join(qemu.Scope("web", 2, 1<<30), "' '") + "' sh /tmp/vm & wait"
-	r.expect(&g, "cat > /tmp/controller <<'END'\n"+controller+"\nEND\n"+inScope, "1912602624\n250000 100000\n514\n")
+	r.Expect(&g, "cat > /tmp/controller <<'END'\n"+controller+"\nEND\n"+inScope, "1912602624\n250000 100000\n514\n")
 
 	must(t, p.Close())
-	r.await(p, "a stop", func(g *provider.Guest) bool { return g.Down && g.Phase != v1alpha1.GuestEnded })
+	r.Await(p, "a stop", func(g *provider.Guest) bool { return g.Down && g.Phase != v1alpha1.GuestEnded })
 	for _, want := range []string{"machine received SIGTERM", "Power down"} {
-		if console := r.read("/state/console.log"); !strings.Contains(console, want) {
+		if console := r.Read("/state/console.log"); !strings.Contains(console, want) {
 			t.Errorf("the console lacks %q: %s", want, console[max(0, len(console)-5000):])
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -19,13 +20,13 @@ runcmd: [sleep 3, echo run >>/root/order]
 // `cloud-init status --wait` must not return until the user data has run. The test also uses this
 // guest to check the clock after a pause.
 func TestDebianReceivesUserDataWhileItBoots(t *testing.T) {
-	image, dir := bin(t, "machine/cloud.qcow2"), smallDisk(t, "900m")
-	r, p := rent(t, dir, "web", v1alpha1.Workload{Image: "file://" + image + "#sha256=" + digest(t, "sha256", image)}), start(t, dir)
-	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
-	c := dial(t, &g, r.key)
+	image, dir := bin(t, "machine/cloud.qcow2"), testmachine.SmallDisk(t, "900m")
+	r, p := testmachine.Rent(t, dir, "web", v1alpha1.Workload{Image: "file://" + image + "#sha256=" + digest(t, "sha256", image)}), start(t, dir)
+	g := testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	c := dial(t, &g, r.Key)
 	_, err := c.Configure(t.Context(), guest.Configuration{InstanceID: "one", UserData: firstBootUserData})
 	must(t, err)
 	must(t, c.Close())
-	r.expect(&g, "cloud-init status --wait; cat /root/order; systemctl is-active cloud-final", "status: done\nonce\nrun\nactive\n")
+	r.Expect(&g, "cloud-init status --wait; cat /root/order; systemctl is-active cloud-final", "status: done\nonce\nrun\nactive\n")
 	checkClockAfterPause(t, dir, p, r, &g)
 }

@@ -14,101 +14,29 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/crypto/ssh"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
-	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
-	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// rented is a deployment with one guest.
-type rented struct {
-	*provider.Deployment
-	t   *testing.T
-	key ssh.Signer
-	// dir is the guest's directory.
-	dir string
-}
-
-func rent(t *testing.T, dir, name string, w v1alpha1.Workload) *rented {
-	t.Helper()
-	key := testguest.NewKey(t)
-	w.Name = "main"
-	return &rented{t: t, key: key, dir: filepath.Join(dir, "deployments", "default", name, "guests", name+"-main-0"), Deployment: &provider.Deployment{
-		Ref: provider.Ref{Workspace: "default", Name: name, Tenant: "did:web:a.example.com", Identity: name}, Generation: 1,
-		Spec: &v1alpha1.ManagedDeploymentSpec{SSHAuthorizedKeys: []string{strings.TrimSpace(string(testguest.Line(key)))}, Workloads: []v1alpha1.Workload{w}},
-	}}
-}
-
-// shell runs a script in the guest as root.
-func (r *rented) shell(g *provider.Guest, script string) (string, error) {
-	r.t.Helper()
-	hostKey, _, _, _, err := ssh.ParseAuthorizedKey([]byte(g.SSHHostKeys[0]))
-	must(r.t, err)
-	c, err := ssh.Dial("tcp", address(g, v1alpha1.EndpointSSH), &ssh.ClientConfig{
-		User: "root", Auth: []ssh.AuthMethod{ssh.PublicKeys(r.key)}, HostKeyCallback: ssh.FixedHostKey(hostKey),
-	})
-	if err != nil {
-		return "", err
-	}
-	defer c.Close() //nolint:errcheck // the machine may have stopped
-	session, err := c.NewSession()
-	if err != nil {
-		return "", err
-	}
-	output, err := session.CombinedOutput(script)
-	return string(output), err
-}
-
-// expect runs a script in the guest. It fails the test unless the script succeeds with the expected
-// output.
-func (r *rented) expect(g *provider.Guest, script, want string) {
-	r.t.Helper()
-	if got, err := r.shell(g, script); err != nil || !strings.Contains(got, want) {
-		r.t.Errorf("%s: got %q, %v, want %q", script, got, err, want)
-	}
-}
-
-// await observes the guest until ok returns true.
-func (r *rented) await(p *supervisor.Provider, what string, ok func(*provider.Guest) bool) {
-	r.t.Helper()
-	testwait.Until(r.t, what, func() error {
-		o, err := p.Observe(r.t.Context(), r.Ref)
-		if err == nil && !ok(&o.Guests[0]) {
-			err = fmt.Errorf("guest %+v; log: %s", o.Guests[0], r.read(".log"))
-		}
-		return err
-	})
-}
-
-// read returns the content of the file at r.dir + suffix. If reading fails, it returns the text of
-// the error.
-func (r *rented) read(suffix string) string {
-	content, err := os.ReadFile(r.dir + suffix)
-	if err != nil {
-		return err.Error()
-	}
-	return string(content)
-}
-
 // processes returns the IDs of the guest's infra-vm process and QEMU process.
-func (r *rented) processes() (vm, emulator int) {
-	r.t.Helper()
-	proc := filepath.Dir(machines(r.t, r.dir)[0])
+func processes(t *testing.T, r *testmachine.Rented) (vm, emulator int) {
+	t.Helper()
+	proc := filepath.Dir(testmachine.Helpers(t, r.Dir)[0])
 	vm, err := strconv.Atoi(filepath.Base(proc))
-	must(r.t, err)
-	for _, path := range names(r.t, "/proc/[0-9]*/status") {
+	must(t, err)
+	for _, path := range names(t, "/proc/[0-9]*/status") {
 		if status, _ := os.ReadFile(path); strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", vm)) { // the process may have exited
 			emulator, err = strconv.Atoi(filepath.Base(filepath.Dir(path)))
-			must(r.t, err)
+			must(t, err)
 			return vm, emulator
 		}
 	}
-	r.t.Fatal("QEMU is not running")
+	t.Fatal("QEMU is not running")
 	return 0, 0
 }
 
@@ -130,18 +58,18 @@ func TestMachinesShareAHost(t *testing.T) {
 	}
 	dir, w := t.TempDir(), workload(t)
 	w.Ports = []v1alpha1.WorkloadPort{{Name: "http", Port: 8080}}
-	front, back := rent(t, dir, "front", w), rent(t, dir, "back", w)
-	_, own := private(t)
-	atHost := func(c *qemu.Config) { c.Address = own.Addr().String() }
+	front, back := testmachine.Rent(t, dir, "front", w), testmachine.Rent(t, dir, "back", w)
+	_, own := testmachine.PrivateServer(t)
+	atHost := func(c *machinehost.Config) { c.Address = own.Addr().String() }
 	p := start(t, dir, atHost)
-	first := start(t, dir, atHost, func(c *qemu.Config) { c.StopGuestsOnExit, c.ShutdownTimeout = false, 2*time.Second })
-	f := run(t, first, front.Deployment, 1, v1alpha1.GuestRunning)
+	first := start(t, dir, atHost, func(c *machinehost.Config) { c.StopGuestsOnExit, c.ShutdownTimeout = false, 2*time.Second })
+	f := testmachine.Run(t, first, front.Deployment, 1, v1alpha1.GuestRunning)
 	must(t, first.Close())
-	b := run(t, p, back.Deployment, 1, v1alpha1.GuestRunning)
+	b := testmachine.Run(t, p, back.Deployment, 1, v1alpha1.GuestRunning)
 
-	for r, g := range map[*rented]*provider.Guest{front: &f, back: &b} {
-		vm, emulator := r.processes()
-		id := strings.Repeat(fmt.Sprint("\t", qemu.DefaultFirstUID+int(g.Endpoints[0].Port)), 4)
+	for r, g := range map[*testmachine.Rented]*provider.Guest{front: &f, back: &b} {
+		vm, emulator := processes(t, r)
+		id := strings.Repeat(fmt.Sprint("\t", machinehost.DefaultFirstUID+int(g.Endpoints[0].Port)), 4)
 		for _, pid := range []int{vm, emulator} {
 			status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 			if err != nil || !strings.Contains(string(status), "Uid:"+id+"\nGid:"+id) || !strings.Contains(string(status), "CapPrm:\t0000000000000000") {
@@ -150,29 +78,29 @@ func TestMachinesShareAHost(t *testing.T) {
 		}
 	}
 
-	back.expect(&b, "echo page > /root/page && busybox httpd -p 8080 -h /root", "")
-	front.expect(&f, "wget -q -O - http://"+address(&b, "http")+"/page", "page")
+	back.Expect(&b, "echo page > /root/page && busybox httpd -p 8080 -h /root", "")
+	front.Expect(&f, "wget -q -O - http://"+testmachine.Address(&b, "http")+"/page", "page")
 	other, err := net.Listen("tcp", net.JoinHostPort(own.Addr().String(), "0"))
 	must(t, err)
 	defer other.Close() //nolint:errcheck // nothing was accepted
-	front.expect(&f, "busybox timeout 20 wget -O - http://"+other.Addr().String()+"/; true", "refused")
+	front.Expect(&f, "busybox timeout 20 wget -O - http://"+other.Addr().String()+"/; true", "refused")
 
 	// Simulate a shutdown of the host, in which systemd sends SIGTERM to every process.
-	back.expect(&b, "echo unsynced > /root/file", "")
-	vm, emulator := back.processes()
+	back.Expect(&b, "echo unsynced > /root/file", "")
+	vm, emulator := processes(t, back)
 	must(t, syscall.Kill(emulator, syscall.SIGTERM))
 	must(t, syscall.Kill(vm, syscall.SIGTERM))
-	back.await(p, "a stop", stopped)
-	if console := back.read("/state/console.log"); !strings.Contains(console, "Power down") {
+	back.Await(p, "a stop", stopped)
+	if console := back.Read("/state/console.log"); !strings.Contains(console, "Power down") {
 		t.Errorf("the machine did not shut down: %s", console)
 	}
-	b = run(t, p, back.Deployment, 2, v1alpha1.GuestRunning)
-	back.expect(&b, "cat /root/file", "unsynced")
+	b = testmachine.Run(t, p, back.Deployment, 2, v1alpha1.GuestRunning)
+	back.Expect(&b, "cat /root/file", "unsynced")
 
-	vm, emulator = front.processes()
+	vm, emulator = processes(t, front)
 	must(t, syscall.Kill(emulator, syscall.SIGSTOP))
 	must(t, syscall.Kill(vm, syscall.SIGTERM))
-	front.await(p, "a stop of the hung machine", stopped)
+	front.Await(p, "a stop of the hung machine", stopped)
 }
 
 // When the host's disk is full, a machine must be paused without losing a write. Deleting the
@@ -185,8 +113,8 @@ func TestAFullDisk(t *testing.T) {
 	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	w := workload(t)
 	w.Storage = new(resource.MustParse("256Mi"))
-	r, p := rent(t, dir, "web", w), start(t, dir)
-	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	r, p := testmachine.Rent(t, dir, "web", w), start(t, dir)
+	g := testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
 	notified := make(chan struct{}, 100)
 	defer p.Notify(func(provider.Ref) { notified <- struct{}{} })()
 	filler := filepath.Join(dir, "filler")
@@ -199,7 +127,7 @@ func TestAFullDisk(t *testing.T) {
 		}
 		written = make(chan error, 1)
 		go func() {
-			_, err := r.shell(&g, "busybox dd if=/dev/urandom of=/root/"+file+" bs=1M count=4 conv=fsync")
+			_, err := r.Shell(&g, "busybox dd if=/dev/urandom of=/root/"+file+" bs=1M count=4 conv=fsync")
 			written <- err
 		}()
 		select {
@@ -207,14 +135,14 @@ func TestAFullDisk(t *testing.T) {
 		case <-time.After(testwait.Timeout):
 			t.Fatal("the controller was not notified")
 		}
-		r.await(p, "a pause", func(g *provider.Guest) bool {
+		r.Await(p, "a pause", func(g *provider.Guest) bool {
 			return g.Phase == v1alpha1.GuestLost && g.Reason == provider.CodeHostDiskFull && !g.Down
 		})
 		return written
 	}
 	written := pause("first")
 	must(t, os.Remove(filler))
-	r.await(p, "a resumption", func(g *provider.Guest) bool { return g.Phase == v1alpha1.GuestRunning && g.Reason == "" })
+	r.Await(p, "a resumption", func(g *provider.Guest) bool { return g.Phase == v1alpha1.GuestRunning && g.Reason == "" })
 	must(t, <-written)
 
 	written = pause("second")
@@ -222,7 +150,7 @@ func TestAFullDisk(t *testing.T) {
 	if err := <-written; err == nil {
 		t.Error("the write succeeded on a full disk")
 	}
-	if o, err := p.Observe(t.Context(), r.Ref); err != nil || !o.Ledger.Deleted || len(machines(t, dir)) > 0 {
+	if o, err := p.Observe(t.Context(), r.Ref); err != nil || !o.Ledger.Deleted || len(testmachine.Helpers(t, dir)) > 0 {
 		t.Errorf("after Delete, Observe returned %+v, %v, want a Deleted ledger and no running machine", o, err)
 	}
 }
@@ -242,10 +170,10 @@ qemu-img convert -O qcow2 "$1.raw" "$1"`
 		t.Fatalf("building the image failed: %v: %s", err, output)
 	}
 	dir := t.TempDir()
-	r := rent(t, dir, "web", v1alpha1.Workload{Image: "file://" + image + "#sha512=" + digest(t, "sha512", image), Memory: new(resource.MustParse("256Mi"))})
-	p := start(t, dir, func(c *qemu.Config) { c.ShutdownTimeout = time.Millisecond })
-	run(t, p, r.Deployment, 1, v1alpha1.GuestStarting)
-	r.await(p, "the boot loader", func(*provider.Guest) bool {
-		return strings.Contains(r.read("/state/console.log"), `starting Boot0001 "UEFI Misc Device"`)
+	r := testmachine.Rent(t, dir, "web", v1alpha1.Workload{Image: "file://" + image + "#sha512=" + digest(t, "sha512", image), Memory: new(resource.MustParse("256Mi"))})
+	p := start(t, dir, func(c *machinehost.Config) { c.ShutdownTimeout = time.Millisecond })
+	testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestStarting)
+	r.Await(p, "the boot loader", func(*provider.Guest) bool {
+		return strings.Contains(r.Read("/state/console.log"), `starting Boot0001 "UEFI Misc Device"`)
 	})
 }

@@ -1,18 +1,10 @@
 package qemu
 
 import (
-	"regexp"
-	"slices"
-	"strings"
-
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
-
-// maxExcerpt is the maximum length of a console excerpt. The excerpt must fit in a receipt's
-// reason. The requester quotes that reason in a message, so the excerpt must fit there too.
-const maxExcerpt = 600
 
 // outdated is the warning for a machine that has been running since before an upgrade.
 var outdated = provider.Warning{Reason: ReasonOutdated, Message: "an earlier release has started a guest, so it can use nested virtualization, " +
@@ -23,21 +15,12 @@ var emulated = provider.Warning{Reason: ReasonOutdated, Message: "a guest starte
 
 // Inspect implements supervisor.Inspector.
 func (k *kind) Inspect(dir string) supervisor.Report {
-	r := supervisor.Report{PowerCut: vm.PowerWasCut(dir)}
-	if vm.Paused(dir) {
-		r.Paused = provider.CodeHostDiskFull
-	}
+	r := k.Host.Inspect(dir)
 	if k.usesKVM() && vm.Emulated(dir) {
 		r.Warning = emulated
 	}
 	if vm.Outdated(dir) {
 		r.Warning = outdated
-	}
-	if output, ok := vm.BootOutput(dir); ok {
-		r.BootProblem = "its console is empty"
-		if text := excerpt(output); text != "" {
-			r.BootProblem = "its console ends with: " + text
-		}
 	}
 	return r
 }
@@ -48,37 +31,4 @@ func (k *kind) Warning() *provider.Warning {
 		return h.warning()
 	}
 	return nil
-}
-
-// terminalCodes matches the escape sequences that firmware and init systems print.
-var terminalCodes = regexp.MustCompile(`\x1b(\[[\x30-\x3f]*[\x20-\x2f]*[\x40-\x7e]|[\x20-\x2f]*[\x30-\x7e])`)
-
-// excerpt returns the last lines of a console as one line of printable ASCII that requires no escaping.
-func excerpt(output []byte) string {
-	var lines []string
-	for line := range strings.Lines(terminalCodes.ReplaceAllString(string(output), "")) {
-		line = strings.Map(func(r rune) rune {
-			switch {
-			case r == '"':
-				return '\''
-			case r < ' ' || r > '~' || r == '\\':
-				return ' '
-			}
-			return r
-		}, line)
-		if words := strings.Fields(line); len(words) > 0 {
-			lines = append(lines, strings.Join(words, " "))
-		}
-	}
-	for i, line := range slices.Backward(lines) {
-		if strings.Contains(line, "Kernel panic - not syncing") && !strings.Contains(line, "end Kernel panic") {
-			lines = lines[:i+1] // the stack trace would displace the cause
-			break
-		}
-	}
-	text := strings.Join(lines, " | ")
-	if len(text) > maxExcerpt {
-		return "..." + text[len(text)-maxExcerpt:]
-	}
-	return text
 }

@@ -14,7 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -27,17 +28,17 @@ func TestAKeptMachineOutlivesItsImage(t *testing.T) {
 	dir, image, w := t.TempDir(), filepath.Join(t.TempDir(), "image"), workload(t)
 	require.NoError(t, os.Symlink(bin(t, "machine"), image))
 	w.Image = ""
-	r, p := rent(t, dir, "web", w), start(t, dir, func(c *qemu.Config) { c.Image = "file://" + image })
-	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
-	r.expect(&g, "echo unsynced > /root/file", "")
+	r, p := testmachine.Rent(t, dir, "web", w), start(t, dir, func(c *machinehost.Config) { c.Image = "file://" + image })
+	g := testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	r.Expect(&g, "echo unsynced > /root/file", "")
 	require.NoError(t, p.Keep(t.Context(), r.Ref, 1, time.Now().Add(time.Hour)))
 	require.NoError(t, os.Remove(image))
 
 	p = start(t, dir)
 	r.Name, r.Identity, r.Spec.KeptDisk = "heir", "heir", "web"
 	require.NoError(t, p.Undelete(t.Context(), r.Deployment, 1))
-	g = run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
-	r.expect(&g, "cat /root/file", "unsynced")
+	g = testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	r.Expect(&g, "cat /root/file", "unsynced")
 }
 
 // A kept disk is the disk of a guest that has ended. The provider evicts kept disks when the host's
@@ -52,10 +53,10 @@ func TestKeptDisksOnAFullDisk(t *testing.T) {
 	fillDisk := func() {
 		require.Error(t, exec.CommandContext(t.Context(), "sh", "-c", `cat /dev/zero >> "$0"`, filepath.Join(dir, "filler")).Run())
 	}
-	old, second, last := rent(t, dir, "old", workload(t)), rent(t, dir, "second", workload(t)), rent(t, dir, "last", workload(t))
+	old, second, last := testmachine.Rent(t, dir, "old", workload(t)), testmachine.Rent(t, dir, "second", workload(t)), testmachine.Rent(t, dir, "last", workload(t))
 	p, until := start(t, dir), time.Now().Add(time.Hour)
-	for _, r := range []*rented{old, second, last} {
-		run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	for _, r := range []*testmachine.Rented{old, second, last} {
+		testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
 	}
 	require.NoError(t, p.Keep(t.Context(), old.Ref, 1, until))
 	require.NoError(t, p.Close()) // A closed provider does not watch the free space, so only Keep can evict.

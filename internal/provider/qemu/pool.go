@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -12,7 +13,7 @@ import (
 var _ supervisor.Warmer = (*kind)(nil)
 
 // Ready implements supervisor.Warmer.
-func (*kind) Ready(dir string) bool { return vm.Ready(dir) && !vm.Paused(dir) }
+func (*kind) Ready(dir string) bool { return vm.Ready(dir) && !machine.Paused(dir) }
 
 // HandOver implements supervisor.Warmer.
 func (k *kind) HandOver(ctx context.Context, g *supervisor.Guest) error {
@@ -20,7 +21,7 @@ func (k *kind) HandOver(ctx context.Context, g *supervisor.Guest) error {
 	if err != nil {
 		return err
 	}
-	m, err := k.machine(g)
+	m, err := k.Spec(g)
 	if err != nil {
 		return err
 	}

@@ -11,15 +11,16 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // poolFor returns a pool that contains one guest. That guest matches the given deployment.
-func poolFor(r *rented) *provider.Pool {
+func poolFor(r *testmachine.Rented) *provider.Pool {
 	return &provider.Pool{
 		PoolRef: provider.PoolRef{Workspace: r.Workspace, Name: "offer"},
 		Guests:  []provider.PooledGuest{provider.PooledGuestFor(&provider.NewPlan(r.Deployment).Guests[0])},
@@ -44,9 +45,9 @@ func checkHandOver(t *testing.T, w v1alpha1.Workload, serve, identity string) {
 	t.Helper()
 	dir := t.TempDir()
 	w.Ports = []v1alpha1.WorkloadPort{{Name: "http", Port: 8080}}
-	p, r := start(t, dir), rent(t, dir, "web", w)
+	p, r := start(t, dir), testmachine.Rent(t, dir, "web", w)
 	fill(t, p, poolFor(r))
-	pooled := machines(t, dir)
+	pooled := testmachine.Helpers(t, dir)
 	ports, err := supervisor.ClaimedPorts(dir)
 	must(t, err)
 	if conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[0]))); err == nil {
@@ -54,36 +55,36 @@ func checkHandOver(t *testing.T, w v1alpha1.Workload, serve, identity string) {
 		must(t, conn.Close())
 	}
 
-	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
-	if now := machines(t, dir); !slices.Equal(now, pooled) {
+	g := testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	if now := testmachine.Helpers(t, dir); !slices.Equal(now, pooled) {
 		t.Fatalf("the machines are %q, want only the pooled machine %q", now, pooled)
 	}
-	r.expect(&g, "cat /proc/sys/kernel/hostname", "web-main-0")
-	if _, err := rent(t, dir, "other", w).shell(&g, "true"); err == nil {
+	r.Expect(&g, "cat /proc/sys/kernel/hostname", "web-main-0")
+	if _, err := testmachine.Rent(t, dir, "other", w).Shell(&g, "true"); err == nil {
 		t.Error("the key of another deployment can log in")
 	}
-	c := dial(t, &g, r.key)
+	c := dial(t, &g, r.Key)
 	_, err = c.Configure(t.Context(), guest.Configuration{InstanceID: "one", Hostname: "front"})
 	must(t, err)
 	must(t, c.Close())
 	check := func() string {
-		r.expect(&g, "cat /proc/sys/kernel/hostname", "front")
-		r.expect(&g, "echo hello > /root/page && "+serve, "")
+		r.Expect(&g, "cat /proc/sys/kernel/hostname", "front")
+		r.Expect(&g, "echo hello > /root/page && "+serve, "")
 		testwait.Until(t, "the page at the declared port", func() error {
-			page, err := fetch(t.Context(), "http://"+address(&g, "http")+"/page")
+			page, err := fetch(t.Context(), "http://"+testmachine.Address(&g, "http")+"/page")
 			if err == nil && page != "hello\n" {
 				err = fmt.Errorf("page = %q, want hello", page)
 			}
 			return err
 		})
-		output, err := r.shell(&g, identity)
+		output, err := r.Shell(&g, identity)
 		must(t, err)
 		return output
 	}
 	before := check()
 
 	r.Spec.RestartToken = "1"
-	if again := run(t, p, r.Deployment, 2, v1alpha1.GuestRunning); !slices.Equal(again.SSHHostKeys, g.SSHHostKeys) || !slices.Equal(again.Endpoints, g.Endpoints) {
+	if again := testmachine.Run(t, p, r.Deployment, 2, v1alpha1.GuestRunning); !slices.Equal(again.SSHHostKeys, g.SSHHostKeys) || !slices.Equal(again.Endpoints, g.Endpoints) {
 		t.Errorf("after a restart, the guest is %+v, want it unchanged: %+v", again, g)
 	}
 	if after := check(); after != before || after == "" {
@@ -104,13 +105,13 @@ func TestDebianFromAPoolKeepsItsIdentity(t *testing.T) {
 
 func TestOtherLimitsReplaceAPooledMachine(t *testing.T) {
 	dir := t.TempDir()
-	pool := poolFor(rent(t, dir, "web", workload(t)))
+	pool := poolFor(testmachine.Rent(t, dir, "web", workload(t)))
 	_, err := start(t, dir).SetPool(t.Context(), pool)
 	must(t, err)
-	before := machines(t, dir)
-	_, err = start(t, dir, func(c *qemu.Config) { c.Limits.Connections = 8 }).SetPool(t.Context(), pool)
+	before := testmachine.Helpers(t, dir)
+	_, err = start(t, dir, func(c *machinehost.Config) { c.Limits.Connections = 8 }).SetPool(t.Context(), pool)
 	must(t, err)
-	if after := machines(t, dir); len(before) != 1 || len(after) != 1 || after[0] == before[0] {
+	if after := testmachine.Helpers(t, dir); len(before) != 1 || len(after) != 1 || after[0] == before[0] {
 		t.Errorf("the machines are %q, want one new machine instead of %q", after, before)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -26,13 +27,13 @@ func TestCloudImage(t *testing.T) {
 		}}},
 	}
 	p := start(t, t.TempDir())
-	g := run(t, p, d, 1, v1alpha1.GuestRunning)
+	g := testmachine.Run(t, p, d, 1, v1alpha1.GuestRunning)
 	c := dial(t, &g, key)
 	defer c.Close() //nolint:errcheck // the machine has ended
 	if _, err := c.Configure(t.Context(), guest.Configuration{InstanceID: "one", UserData: "#!/bin/sh\n[ $(df -m --output=size / | tail -1) -gt 3000 ] && systemctl poweroff\n"}); err != nil {
 		t.Fatal(err)
 	}
-	if end := run(t, p, d, 2, v1alpha1.GuestEnded); ptr.Deref(end.ExitCode, -1) != 0 {
+	if end := testmachine.Run(t, p, d, 2, v1alpha1.GuestEnded); ptr.Deref(end.ExitCode, -1) != 0 {
 		t.Errorf("the ended guest is %+v, want exit code 0", end)
 	}
 }

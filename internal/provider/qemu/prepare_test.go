@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/internal/testutil/testtransfer"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -37,21 +38,21 @@ systemctl restart systemd-journald
 // the user data. Frozen processes must delay neither a pause nor a fence.
 func TestPreparedUnits(t *testing.T) {
 	dir, path := t.TempDir(), bin(t, "machine/services-installed.qcow2")
-	r, p := rent(t, dir, "web", v1alpha1.Workload{Image: "file://" + path + "#sha256=" + digest(t, "sha256", path)}), start(t, dir)
+	r, p := testmachine.Rent(t, dir, "web", v1alpha1.Workload{Image: "file://" + path + "#sha256=" + digest(t, "sha256", path)}), start(t, dir)
 	boot := ""
 	awaitBoot := func() *testtransfer.Guest {
-		machine := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+		machine := testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
 		testwait.Within(t, 10*time.Minute, "another boot", func() error {
 			time.Sleep(5 * time.Second) // logins slow the machine down
-			machine = run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
-			id, err := r.shell(&machine, "cat /proc/sys/kernel/random/boot_id")
+			machine = testmachine.Run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+			id, err := r.Shell(&machine, "cat /proc/sys/kernel/random/boot_id")
 			if id = id[max(0, len(id)-36):]; err != nil || id == boot { // a notice about the boot can precede the ID
 				return errors.Join(err, errors.New("the machine has not rebooted"))
 			}
 			boot = id
 			return nil
 		})
-		return r.transfers(&machine)
+		return transfers(t, r, &machine)
 	}
 	const active = "systemctl list-units --plain --no-legend --state=active 'app.*' 'later.*' 'transient.*' systemd-journald.service | cut -d' ' -f1"
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -19,15 +20,15 @@ import (
 func TestDataArrivesIntactWithAnyMTU(t *testing.T) {
 	dir, w := t.TempDir(), workload(t)
 	w.Ports = []v1alpha1.WorkloadPort{{Name: "echo", Port: 8080}}
-	r := rent(t, dir, "web", w)
-	g := run(t, start(t, dir), r.Deployment, 1, v1alpha1.GuestRunning)
-	r.expect(&g, "cat /sys/class/net/eth0/mtu", "65520")
-	r.expect(&g, "busybox setsid nc -ll -p 8080 -e cat < /dev/null > /dev/null 2>&1 & until busybox netstat -ltn | busybox grep -q :8080; do sleep 1; done", "")
+	r := testmachine.Rent(t, dir, "web", w)
+	g := testmachine.Run(t, start(t, dir), r.Deployment, 1, v1alpha1.GuestRunning)
+	r.Expect(&g, "cat /sys/class/net/eth0/mtu", "65520")
+	r.Expect(&g, "busybox setsid nc -ll -p 8080 -e cat < /dev/null > /dev/null 2>&1 & until busybox netstat -ltn | busybox grep -q :8080; do sleep 1; done", "")
 	for _, mtu := range []string{"65520", "1500"} {
-		r.expect(&g, "busybox ip link set eth0 mtu "+mtu, "")
+		r.Expect(&g, "busybox ip link set eth0 mtu "+mtu, "")
 		sent := make([]byte, 8<<20)
 		_, _ = rand.Read(sent) // never fails
-		conn, err := net.Dial("tcp", address(&g, "echo"))
+		conn, err := net.Dial("tcp", testmachine.Address(&g, "echo"))
 		must(t, err)
 		must(t, conn.SetDeadline(time.Now().Add(testwait.Timeout)))
 		go func() { _, _ = conn.Write(sent) }() // the read reports a failure

@@ -13,6 +13,7 @@ const (
 	Market      = "Between two installations"
 	Accounts    = "Busy accounts"
 	Machines    = "Virtual machines"
+	Containers  = "Containers"
 	AgainstPDS  = "Against the PDS"
 	Deployments = "Deployments"
 	Guests      = "Guests"

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
@@ -28,7 +29,7 @@ func TestMachines(t *testing.T) {
 	}
 	bin := filepath.Join(root, "bin")
 	internet := strings.Fields(os.Getenv("NODE_INTERNET"))
-	c := qemu.Config{Config: supervisor.Config{Dir: t.TempDir(), Agent: filepath.Join(bin, "infra-guest"), StopGuestsOnExit: true}, Program: filepath.Join(bin, "infra-vm")}
+	c := machinehost.Config{Config: supervisor.Config{Dir: t.TempDir(), Agent: filepath.Join(bin, "infra-guest"), StopGuestsOnExit: true}, Program: filepath.Join(bin, "infra-vm")}
 	c.Address = os.Getenv("NODE_ADDRESS")
 	for _, address := range internet { // the simulated internet uses a documentation address, which is not public
 		c.Reach = append(c.Reach, netip.PrefixFrom(netip.MustParseAddrPort(address).Addr(), 32))

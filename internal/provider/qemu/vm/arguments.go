@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
+	"socialweb.computer/infra-apiserver/internal/provider/machine/network"
 )
 
 // QEMU inherits these file descriptors. The descriptors of the machine's files come after them.

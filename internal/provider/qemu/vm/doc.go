@@ -3,17 +3,13 @@
 // access to /dev/kvm. If infra-vm starts as root, it opens the machine's files and ports, and
 // switches to an unprivileged user before it starts QEMU.
 //
-// The virtual machine is stored in a guest directory of package supervisor:
+// In addition to the files of package machine, the guest's directory contains:
 //
-//	machine.json    a Machine
-//	seed/meta-data  its identity, in NoCloud format
 //	disk.qcow2      its disk, an overlay on the image (disk.raw with a kernel and an initrd)
 //	base.qcow2      a link to that image
 //	uefi-*.fd       its firmware, if the image does not boot with a BIOS
-//	paused          locked while the host's disk is full
 //	isolated        locked while it runs, unless an earlier version started it
 //	handover.sock   where a pooled machine receives its ports and identity
-//	state/          its console, and the host key and termination status that its agent reported
 //
 // The agent is infra-guest. If the machine boots from a kernel and an initrd, the agent is the
 // first process. If the machine boots from a cloud image, cloud-init installs the agent as a

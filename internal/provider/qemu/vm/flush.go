@@ -26,12 +26,12 @@ func (p *process) flushAndKill(running context.Context) error {
 		return nil
 	case <-p.flush:
 	}
-	if p.line.agentStarted() {
-		p.line.send(guest.HostMessage{Sync: true})
+	if p.line.AgentStarted() {
+		p.line.Send(guest.HostMessage{Sync: true})
 		select {
 		case <-running.Done():
 			return nil
-		case <-p.line.synced:
+		case <-p.line.Synced:
 		}
 	}
 	if err := p.cmd.Process.Kill(); !errors.Is(err, os.ErrProcessDone) {

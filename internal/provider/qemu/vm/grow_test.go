@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
 )
 
 func TestAnOverlayGrowsAndNeverShrinks(t *testing.T) {
 	require.Zero(t, os.Geteuid(), "this test switches users: run it as root")
-	c := &Config{Dir: t.TempDir(), User: 0x70000000}
+	c := &Config{Config: machine.Config{Dir: t.TempDir()}, User: 0x70000000}
 	m := &Machine{Image: filepath.Join(t.TempDir(), "image.qcow2"), Disk: 8 << 20}
 	require.NoError(t, run(t.Context(), "qemu-img", "create", "-q", "-f", "qcow2", m.Image, "4M"))
 	require.NoError(t, m.makeDisk(t.Context(), c.Dir))

@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
+	"socialweb.computer/infra-apiserver/internal/provider/machine/network"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 // Identity is what a pooled machine receives when it is handed over.
 type Identity struct {
 	// Ports replaces Machine.Ports.
-	Ports []Port `json:"ports"`
+	Ports []machine.Port `json:"ports"`
 	// MetaData replaces seed/meta-data.
 	MetaData string `json:"metaData"`
 }
@@ -39,7 +40,7 @@ type handOverReply struct {
 }
 
 // Ready reports whether the pooled machine in a directory has finished booting.
-func Ready(dir string) bool { return exists(filepath.Join(dir, stateDir, readyFile)) }
+func Ready(dir string) bool { return exists(filepath.Join(dir, machine.StateDir, readyFile)) }
 
 // HandOver assigns an identity to the pooled machine in dir. It returns when the machine accepts
 // logins. Repeating the call with the same identity has the same result. Repeating it with another
@@ -90,7 +91,7 @@ func listenForHandOver(ctx context.Context, dir string) (net.Listener, error) {
 
 // handOverServer is the side of a hand-over that runs in infra-vm.
 type handOverServer struct {
-	line  *serialLine
+	line  *machine.Line
 	wires *network.Network
 
 	ready, confirm sync.Once
@@ -101,14 +102,14 @@ type handOverServer struct {
 	result   error
 }
 
-func newHandOverServer(line *serialLine, wires *network.Network) *handOverServer {
+func newHandOverServer(line *machine.Line, wires *network.Network) *handOverServer {
 	return &handOverServer{line: line, wires: wires, confirmed: make(chan struct{})}
 }
 
 // received handles a message of the agent.
 func (h *handOverServer) received(running context.Context, m *guest.HostMessage) {
 	if m.Ready {
-		h.ready.Do(func() { h.line.save(running, readyFile, "") })
+		h.ready.Do(func() { h.line.Save(running, readyFile, "") })
 	}
 	if m.HandedOver {
 		h.confirm.Do(func() { close(h.confirmed) })
@@ -149,7 +150,7 @@ func (h *handOverServer) accept(running context.Context, identity *Identity) err
 // apply sends the meta-data to the agent, and opens the ports once the agent has confirmed the
 // meta-data.
 func (h *handOverServer) apply(running context.Context, identity *Identity) error {
-	h.line.send(guest.HostMessage{MetaData: identity.MetaData})
+	h.line.Send(guest.HostMessage{MetaData: identity.MetaData})
 	select {
 	case <-h.confirmed:
 	case <-running.Done():
@@ -157,7 +158,7 @@ func (h *handOverServer) apply(running context.Context, identity *Identity) erro
 	case <-time.After(agentTimeout):
 		return fmt.Errorf("the agent did not reply within %s", agentTimeout)
 	}
-	listeners, err := listen(running, identity.Ports)
+	listeners, err := machine.Listen(running, identity.Ports)
 	if err != nil {
 		return err
 	}

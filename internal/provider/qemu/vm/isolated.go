@@ -9,7 +9,7 @@ import (
 )
 
 // isolatedFile is a file that infra-vm locks to show that it has the current isolation features.
-// With these features, infra-vm hides nested virtualization, enforces [Denied] and forwards the
+// With these features, infra-vm hides nested virtualization, enforces [machine.Denied] and forwards the
 // addresses of clients. Earlier versions of infra-vm lack these features and do not lock the file.
 const isolatedFile = "isolated"
 

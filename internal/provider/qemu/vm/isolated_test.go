@@ -15,3 +15,13 @@ func TestAMachineIsEmulatedUntilItStartsWithKVM(t *testing.T) {
 		require.NoError(t, lock.Close())
 	}
 }
+
+func TestAMachineOfAnEarlierReleaseIsOutdated(t *testing.T) {
+	dir := t.TempDir()
+	require.True(t, Outdated(dir))
+	mark, err := markIsolated(dir, KVM)
+	require.NoError(t, err)
+	require.False(t, Outdated(dir))
+	require.NoError(t, mark.Close())
+	require.True(t, Outdated(dir), "after a downgrade")
+}

@@ -2,32 +2,13 @@ package vm
 
 import (
 	"encoding/json"
-	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
-)
-
-// pausedFile is locked while the machine is paused. Unlike a write to the file, a lock works on a
-// full disk and disappears when the process exits.
-const pausedFile = "paused"
-
-// resumeInterval is the minimum time for which a machine stays paused before it is resumed to retry
-// its write.
-const resumeInterval = 5 * time.Second
-
-// The host's free space is checked more often as it runs low. A machine is assumed to write
-// writeRate bytes per millisecond. The interval between checks is the time needed to fill the free
-// space at that rate. The interval always stays between minSpaceInterval and maxSpaceInterval.
-const (
-	minSpaceInterval, maxSpaceInterval = 100 * time.Millisecond, time.Second
-	writeRate                          = 1 << 20
 )
 
 // usage contains the number of bytes that a machine's disk occupies, and the number of bytes that
@@ -46,7 +27,7 @@ func usageOf(disk *os.File) (u usage) {
 // monitor is the connection to QEMU's machine protocol (QMP).
 type monitor struct {
 	conn   io.ReadWriter
-	paused *os.File
+	paused machine.PauseMarker
 	usage  func() usage
 
 	// stopped is true while the machine is paused, and changedAt is when it was last paused or resumed.
@@ -98,19 +79,19 @@ func (m *monitor) run() (poweredOff bool) {
 			}
 		case <-check:
 			m.checkSpace()
-			check = time.After(min(max(time.Duration(m.last.usable/writeRate)*time.Millisecond, minSpaceInterval), maxSpaceInterval))
+			check = time.After(machine.SpaceInterval(m.last.usable))
 		}
 	}
 }
 
 func (m *monitor) markPaused() {
-	_ = unix.Flock(int(m.paused.Fd()), unix.LOCK_EX) // A failure affects only the result of Paused.
+	m.paused.Set(true)
 	m.stopped, m.changedAt = true, time.Now()
 }
 
 // checkSpace pauses or resumes the machine, depending on the host's free space. A resumed machine
 // retries its failed write, which can fail again. The machine is therefore still reported as paused
-// until it has run for resumeInterval.
+// until it has run for machine.ResumeInterval.
 func (m *monitor) checkSpace() {
 	now := m.usage()
 	full, grown := now.usable < 0, now.allocated > m.last.allocated
@@ -119,21 +100,11 @@ func (m *monitor) checkSpace() {
 	case !m.stopped && full && grown:
 		m.execute("stop")
 		m.markPaused()
-	case time.Since(m.changedAt) < resumeInterval:
+	case time.Since(m.changedAt) < machine.ResumeInterval:
 	case !m.stopped:
-		_ = unix.Flock(int(m.paused.Fd()), unix.LOCK_UN)
+		m.paused.Set(false)
 	case !full:
 		m.execute("cont")
 		m.stopped, m.changedAt = false, time.Now()
 	}
-}
-
-// Paused reports whether the machine in a guest's directory is paused because the host's disk is full.
-func Paused(dir string) bool {
-	f, err := os.Open(filepath.Join(dir, pausedFile))
-	if err != nil {
-		return false
-	}
-	defer f.Close() //nolint:errcheck // only locked
-	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
 }

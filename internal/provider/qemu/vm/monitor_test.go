@@ -2,18 +2,18 @@ package vm
 
 import (
 	"bytes"
-	"os"
-	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
 )
 
 func TestOnlyAGrowingDiskIsPausedBelowTheFloor(t *testing.T) {
 	dir := t.TempDir()
-	paused, err := os.Create(filepath.Join(dir, pausedFile))
+	paused, err := machine.OpenPauseMarker(dir)
 	require.NoError(t, err)
 	defer paused.Close() //nolint:errcheck // nothing was written
 	synctest.Test(t, func(t *testing.T) {
@@ -35,8 +35,8 @@ func TestOnlyAGrowingDiskIsPausedBelowTheFloor(t *testing.T) {
 			m.usage = func() usage { return step.usage }
 			m.checkSpace()
 			require.Equal(t, step.command, commands.String(), "step %d", i)
-			require.Equal(t, step.paused, Paused(dir), "step %d", i)
-			time.Sleep(resumeInterval)
+			require.Equal(t, step.paused, machine.Paused(dir), "step %d", i)
+			time.Sleep(machine.ResumeInterval)
 		}
 	})
 }

@@ -4,34 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
-	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
+	"socialweb.computer/infra-apiserver/internal/provider/machine/network"
 )
 
-// lockTime is how long to wait for the directory's lock. If the previous infra-vm process was
-// killed, its QEMU process keeps the lock until QEMU has also exited.
-const lockTime = 5 * time.Second
+// Machine is the specification of a virtual machine.
+type Machine machine.Spec
 
-// stateDir is the only part of a guest's directory that the machine's user owns.
-const stateDir = "state"
-
-// Config contains the host's settings for a machine. A change to these settings does not restart
-// the machine, whereas a change to the [Machine] does.
+// Config contains the host's settings for a virtual machine.
 type Config struct {
-	// Dir is the guest's directory.
-	Dir string
-	// Agent is the path of infra-guest.
-	Agent string
+	machine.Config
 	// Accelerator is KVM or Emulation.
 	Accelerator string
 	// NestedVirtualization lets the machine use the CPU's virtualization extensions to run virtual
@@ -39,33 +29,20 @@ type Config struct {
 	NestedVirtualization bool
 	// User is the user and group ID that this process and QEMU switch to. Zero keeps the current user.
 	User int
-	// Limits restrict the machine's network and disk.
-	Limits Limits
-	// Published is a directory with an entry for each port of the host that leads to a guest. The
-	// machine can connect to those ports. If Published is "", the machine cannot reach other
-	// guests.
-	Published string
-	// Denied is the directory that contains [DeniedFile]. If Denied is "", only the default
-	// restrictions apply.
-	Denied string
-	// StopTimeout is how long the machine may take to shut down before it is killed.
-	StopTimeout time.Duration
 	// Flush receives [FlushSignal]. It may be nil.
 	Flush <-chan os.Signal
-	// Log receives QEMU's own messages.
-	Log io.Writer
 }
 
 // Run runs the machine until the machine exits. When ctx is canceled, Run shuts the machine down.
 // Run changes the working directory and the user of the current process. The machine never outlives
 // that process.
 func Run(ctx context.Context, c Config) error {
-	lock, err := hold(c.Dir)
+	lock, err := machine.Hold(c.Dir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close() //nolint:errcheck // nothing was written
-	paused, err := os.OpenFile(filepath.Join(c.Dir, pausedFile), os.O_CREATE|os.O_RDWR, 0o600)
+	paused, err := machine.OpenPauseMarker(c.Dir)
 	if err != nil {
 		return err
 	}
@@ -75,10 +52,11 @@ func Run(ctx context.Context, c Config) error {
 		return err
 	}
 	defer isolated.Close() //nolint:errcheck // nothing was written
-	m, err := ReadMachine(c.Dir)
+	spec, err := machine.ReadSpec(c.Dir)
 	if err != nil {
 		return err
 	}
+	m := (*Machine)(spec)
 	if err := m.makeDisk(ctx, c.Dir); err != nil {
 		return err
 	}
@@ -97,7 +75,7 @@ func Run(ctx context.Context, c Config) error {
 	if err := seed(c.Dir, c.Agent); err != nil {
 		return fmt.Errorf("seed: %w", err)
 	}
-	wires, err := m.network(ctx, &c)
+	wires, err := spec.OpenNetwork(ctx, &c.Config)
 	if err != nil {
 		return err
 	}
@@ -117,10 +95,10 @@ func Run(ctx context.Context, c Config) error {
 		}
 		defer handOvers.Close() //nolint:errcheck // it is usually closed already
 	}
-	if err := enterState(c.Dir, c.User); err != nil {
+	if err := machine.EnterState(c.Dir, credential(c.User)); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(powerCutFile); err != nil {
+	if err := os.RemoveAll(machine.PowerCutFile); err != nil {
 		return err
 	}
 	cmd := exec.Command(program, command.args...) //nolint:gosec,noctx // the machine shuts down before QEMU is killed
@@ -130,33 +108,18 @@ func Run(ctx context.Context, c Config) error {
 	return (&process{cmd: cmd, wires: wires, paused: paused, disk: disk, stopTimeout: c.StopTimeout, flush: c.Flush, cloud: m.Image != "", handOvers: handOvers}).run(ctx)
 }
 
-// hold locks the directory, so that no second machine can run in it. QEMU inherits the lock.
-func hold(dir string) (*os.File, error) {
-	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	held := make(chan error, 1)
-	go func() { held <- unix.Flock(int(lock.Fd()), unix.LOCK_EX) }()
-	select {
-	case err := <-held:
-		return lock, err
-	case <-time.After(lockTime):
-		return nil, errors.New("a virtual machine is already running in this directory") // the goroutine still uses the file
-	}
-}
-
 // process is one run of QEMU. The working directory is the state directory.
 type process struct {
-	cmd          *exec.Cmd
-	wires        *network.Network
-	paused, disk *os.File
-	stopTimeout  time.Duration
-	flush        <-chan os.Signal
-	cloud        bool
-	handOvers    net.Listener // nil unless the machine is pooled
+	cmd         *exec.Cmd
+	wires       *network.Network
+	paused      machine.PauseMarker
+	disk        *os.File
+	stopTimeout time.Duration
+	flush       <-chan os.Signal
+	cloud       bool
+	handOvers   net.Listener // nil unless the machine is pooled
 
-	line    *serialLine
+	line    *machine.Line
 	monitor *monitor
 }
 
@@ -188,37 +151,30 @@ func (p *process) run(ctx context.Context) error {
 		return err
 	}
 	at := func(fd int) net.Conn { return ours[fd-networkFD] }
-	p.line = &serialLine{conn: at(lineFD), state: ".", synced: make(chan struct{}, 1)}
+	p.line = &machine.Line{Synced: make(chan struct{}, 1)}
 	p.monitor = &monitor{conn: at(monitorFD), paused: p.paused, usage: func() usage { return usageOf(p.disk) }}
 	var poweredOff bool
 	var parts errgroup.Group
 	running, ended := context.WithCancel(context.Background())
 	if p.handOvers != nil {
 		h := newHandOverServer(p.line, p.wires)
-		p.line.received = h.received
+		p.line.Received = h.received
 		parts.Go(func() error { h.serve(running, p.handOvers); return nil })
 	}
 	parts.Go(func() error { return p.wires.Run(running, at(networkFD)) })
 	parts.Go(func() error { poweredOff = p.monitor.run(); return nil })
-	parts.Go(func() error { newConsole(".").record(at(consoleFD)); return nil })
-	parts.Go(func() error { p.line.read(running); return nil })
+	parts.Go(func() error { machine.NewConsole(".").Record(at(consoleFD)); return nil })
+	parts.Go(func() error { p.line.Serve(running, at(lineFD)); return nil })
 	parts.Go(func() error { return p.stopWith(ctx, running) })
 	parts.Go(func() error { return p.flushAndKill(running) })
 	err = p.cmd.Wait()
 	ended()
 	err = errors.Join(err, parts.Wait())
 	if poweredOff && ctx.Err() == nil { // a requested stop also ends with a power-off
-		return p.line.end(ctx)
+		return p.line.End(ctx)
 	}
 	return err
 }
-
-// powerCutFile is a marker in the state directory. It shows that the machine was killed because its
-// last shutdown timed out. The file is empty, so it can usually be created on a full disk.
-const powerCutFile = "power-cut"
-
-// PowerWasCut reports whether the machine in a guest's directory was killed because it did not shut down in time.
-func PowerWasCut(dir string) bool { return exists(filepath.Join(dir, stateDir, powerCutFile)) }
 
 // powerButtonDelay is how long the agent has to start the shutdown before the power button is pressed.
 const powerButtonDelay = 10 * time.Second
@@ -233,8 +189,8 @@ func (p *process) stopWith(ctx, running context.Context) error {
 	}
 	// Shut down gracefully only if that is necessary. A machine without a cloud image can safely be
 	// killed as long as its agent has not started.
-	if p.cloud || p.line.agentStarted() {
-		p.line.stop()
+	if p.cloud || p.line.AgentStarted() {
+		p.line.Stop()
 		button := time.AfterFunc(min(powerButtonDelay, p.stopTimeout/2), func() { p.monitor.execute("system_powerdown") })
 		defer button.Stop()
 		select {
@@ -242,7 +198,7 @@ func (p *process) stopWith(ctx, running context.Context) error {
 			return nil
 		case <-time.After(p.stopTimeout):
 			_, _ = fmt.Fprintf(p.cmd.Stderr, "infra-vm: the machine did not shut down within %s and is killed\n", p.stopTimeout)
-			_ = os.WriteFile(powerCutFile, nil, 0o600) // A failure affects only the result of PowerWasCut.
+			_ = os.WriteFile(machine.PowerCutFile, nil, 0o600) // A failure affects only the result of PowerWasCut.
 		}
 	}
 	if err := p.cmd.Process.Kill(); !errors.Is(err, os.ErrProcessDone) {

@@ -2,7 +2,6 @@ package vm
 
 import (
 	"errors"
-	"net"
 	"os/exec"
 
 	"golang.org/x/sys/unix"
@@ -26,18 +25,4 @@ func startDependent(cmd *exec.Cmd) error {
 // socketpair returns two connected sockets that child processes do not inherit.
 func socketpair() ([2]int, error) {
 	return unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-}
-
-// peerUser returns the user ID of the process at the other end of a Unix socket.
-func peerUser(conn net.Conn) (int, error) {
-	raw, err := conn.(*net.UnixConn).SyscallConn()
-	if err != nil {
-		return 0, err
-	}
-	var peer *unix.Ucred
-	controlErr := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err := errors.Join(controlErr, err); err != nil {
-		return 0, err
-	}
-	return int(peer.Uid), nil
 }

@@ -4,7 +4,6 @@ package vm
 
 import (
 	"errors"
-	"net"
 	"os/exec"
 )
 
@@ -15,5 +14,3 @@ var errNotLinux = errors.New("virtual machines require Linux")
 func startDependent(*exec.Cmd) error { return errNotLinux }
 
 func socketpair() ([2]int, error) { return [2]int{}, errNotLinux }
-
-func peerUser(net.Conn) (int, error) { return 0, errNotLinux }

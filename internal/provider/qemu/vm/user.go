@@ -2,9 +2,7 @@ package vm
 
 import (
 	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
 	"syscall"
 )
 
@@ -32,33 +30,4 @@ func grant(f *os.File, user int, writable bool) error {
 		return errors.Join(f.Chown(user, user), f.Chmod(0o600))
 	}
 	return f.Chmod(0o644)
-}
-
-// enterState makes the state directory the working directory, and switches this process to the
-// given user. After the switch, the process can write only to that directory.
-func enterState(dir string, user int) error {
-	state := filepath.Join(dir, stateDir)
-	if err := os.MkdirAll(state, 0o700); err != nil {
-		return err
-	}
-	if err := os.Chdir(state); err != nil {
-		return err
-	}
-	c := credential(user)
-	if c == nil {
-		return nil
-	}
-	errs := []error{os.Chown(".", user, user)}
-	unfinished, _ := filepath.Glob("*.new") // it fails only for an invalid pattern
-	for _, name := range unfinished {       // they may belong to root or to an earlier user
-		errs = append(errs, os.RemoveAll(name))
-	}
-	var groups []int
-	for _, g := range c.Groups {
-		groups = append(groups, int(g))
-	}
-	if err := errors.Join(append(errs, syscall.Setgroups(groups), syscall.Setgid(user), syscall.Setuid(user))...); err != nil {
-		return fmt.Errorf("switch to user %d: %w", user, err)
-	}
-	return nil
 }

@@ -1,0 +1,72 @@
+package system
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+)
+
+func TestDelegatedIDsAreAvoided(t *testing.T) {
+	const lines = "alice:100000:65536\n\nbroken\ncontainers:2147483647:4194306\n"
+	for i, want := range []bool{true, true, false} {
+		require.Equal(t, want, delegated(lines, firstRange+i*rangeSize), "range %d", i)
+	}
+	require.Less(t, firstRange+ranges*rangeSize, math.MaxUint32)
+}
+
+func TestGroupsFollowTheHostsHierarchy(t *testing.T) {
+	host := func(file, controllers string) string {
+		root := t.TempDir()
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(root, file)), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(root, file), []byte(controllers), 0o600))
+		return root
+	}
+	root := host("cgroup.controllers", "cpuset cpu io memory pids\n")
+	g, err := locateGroups(root, "0::/machine.slice/helper.scope\n", "7")
+	require.NoError(t, err)
+	require.Equal(t, []string{root + "/infra-container/7"}, g.all())
+
+	root = host("unified/cgroup.controllers", "")
+	g, err = locateGroups(root, "4:memory:/session\n3:cpu,cpuacct:/\n2:pids:/\n1:name=systemd:/\n0::/\n", "7")
+	require.NoError(t, err)
+	require.ElementsMatch(t, []string{
+		root + "/unified/infra-container/7", root + "/memory/session/infra-container/7", root + "/cpu/infra-container/7", root + "/pids/infra-container/7",
+	}, g.all())
+
+	_, err = locateGroups(host("cgroup.controllers", "cpuset cpu io pids\n"), "0::/\n", "7")
+	require.ErrorContains(t, err, "add cgroup_enable=memory to its command line")
+}
+
+func TestTheLargestPartitionIsTheRoot(t *testing.T) {
+	const size = 1 << 20
+	le := binary.LittleEndian
+	gpt, mbr, whole := make([]byte, size), make([]byte, size), make([]byte, size)
+	copy(gpt[sector:], "EFI PART")
+	le.PutUint16(mbr[510:], 0xaa55)
+	for i, p := range [][2]uint32{{40, 60}, {100, 1000}, {1100, 1 << 30}} { // The last one does not fit the disk.
+		le.PutUint64(gpt[2*sector+128*i+32:], uint64(p[0]))
+		le.PutUint64(gpt[2*sector+128*i+40:], uint64(p[0]+p[1]-1))
+		le.PutUint32(mbr[446+16*i+8:], p[0])
+		le.PutUint32(mbr[446+16*i+12:], p[1])
+	}
+	for name, c := range map[string]struct {
+		image []byte
+		want  partition
+	}{
+		"GPT": {gpt, partition{start: 100 * sector, size: 1000 * sector}}, "MBR": {mbr, partition{start: 100 * sector, size: 1000 * sector}},
+		"no table": {whole, partition{size: size}},
+	} {
+		_, err := rootPartition(bytes.NewReader(c.image), size)
+		require.ErrorContains(t, err, "is not ext4", name)
+		le.PutUint16(c.image[c.want.start+1080:], unix.EXT4_SUPER_MAGIC)
+		got, err := rootPartition(bytes.NewReader(c.image), size)
+		require.NoError(t, err, name)
+		require.Equal(t, c.want, got, name)
+	}
+}
