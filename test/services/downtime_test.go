@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/provider/container"
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
@@ -22,7 +23,7 @@ const crashPostgreSQL = `unit=postgresql@$(basename /etc/postgresql/*/)-main; sy
 func BenchmarkDowntime(b *testing.B) {
 	const allowance = 15 * time.Second
 	machine := measure.Machine()
-	w := start(b, postgresql)
+	w := start(b, postgresql, container.Name)
 	size := w.ssh(b, "du -sm /var/lib/postgresql | cut -f1")
 	restart := downtime(w.client.during(b, func() { w.ssh(b, crashPostgreSQL) }))
 	move := downtime(w.client.during(b, func() { w.move(b) }))

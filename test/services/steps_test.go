@@ -4,12 +4,15 @@ package services
 
 import (
 	"errors"
-	"strconv"
+	"runtime"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/provider/container"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 )
 
 var steps = []struct {
@@ -31,7 +34,7 @@ func TestRecipes(t *testing.T) {
 	for _, r := range []recipe{postgresql, compose} {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
-			w := start(t, r)
+			w := start(t, r, container.Name)
 			for _, step := range steps {
 				if !t.Run(step.name, func(t *testing.T) {
 					writes := w.client.during(t, func() { step.run(w, t) })
@@ -44,6 +47,22 @@ func TestRecipes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestVirtualMachines(t *testing.T) {
+	w := start(t, postgresql, qemu.Name)
+	require.Len(t, servers(w.client.during(t, func() { w.move(t) })), 2, "the guests that served, in order")
+
+	_, other := w.placement()
+	other.offer(t, `"provider": "container"`)
+	platform := runtime.GOARCH + "/container"
+	other.Run(t, "wait", "computeoffer/machines", "--for=jsonpath={.status.platforms[0].isolation}=container")
+	require.Len(t, servers(w.client.during(t, func() { w.move(t) })), 2, "the guests that served, in order")
+	require.Contains(t, w.Run(t, "infra", "list", "-o", "wide"), platform)
+	require.Contains(t, w.Run(t, "infra", "offers", other.Account.DID), platform)
+	other.Run(t, "infra", "status") // The shared kernel is the host's choice, and not a problem.
+	refused := w.Do(t, "", "infra", "run", "--isolation=vm", "--bidder="+other.Account.DID, "--", "true")
+	require.Contains(t, refused.Err, "its isolation is container, and the contract requires vm")
 }
 
 func (w *world) move(t testing.TB) {
@@ -72,9 +91,7 @@ func (w *world) resizeOnAFullHost(t testing.TB) {
 	w.edit(t, "add", "contracts/0/resources", `{"memory": "1536Mi"}`)
 	w.infra(t, "move", "--stop-first")
 	w.awaitGuest(t)
-	mib, err := strconv.Atoi(w.ssh(t, `free -m | awk '/^Mem/ {print $2}'`))
-	require.NoError(t, err)
-	require.Greater(t, mib, 1024)
+	w.ssh(t, `perl -e '$a = "x"; $a x= 1100 << 20'`) // In a container, free shows the host's memory.
 	current.offer(t, `"capacity": null`)
 }
 

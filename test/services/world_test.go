@@ -53,12 +53,12 @@ type world struct {
 	guest *v1alpha1.ComputeContract
 }
 
-// start applies a recipe, changes its setting by hand, and starts the client.
-func start(t testing.TB, r recipe) *world {
+// newWorld starts the installations. Both hosts offer guests with the given provider.
+func newWorld(t testing.TB, r recipe, provider string) *world {
 	pds := testpds.StartDev(t, testpds.Options{Accounts: []string{"alice", "bob", "carol"}})
 	w := &world{Installation: testinstallation.New(t, pds, pds.Accounts[0]), recipe: r}
 	for _, account := range pds.Accounts[1:] {
-		w.hosts = append(w.hosts, startHost(t, testinstallation.New(t, pds, account), w.Account.DID))
+		w.hosts = append(w.hosts, startHost(t, testinstallation.New(t, pds, account), w.Account.DID, provider))
 	}
 	w.StartServer()
 	w.StartController("--controllers=deployments,requester", "--allow-private-guests", "--backup-dir="+t.TempDir(),
@@ -73,7 +73,12 @@ func start(t testing.TB, r recipe) *world {
 			t.Log(w.Do(t, "", "get", "infras,computecontracts", "-o", "yaml").Out, w.Do(t, "", "infra", "logs", w.name))
 		}
 	})
+	return w
+}
 
+// start applies a recipe, changes its setting by hand, and starts the client.
+func start(t testing.TB, r recipe, provider string) *world {
+	w := newWorld(t, r, provider)
 	w.Run(t, "apply", "--warnings-as-errors", "-f", filepath.Join(w.Root, "examples", r.name+".yaml"))
 	require.Contains(t, w.infra(t, "logs", "--follow"), "is already the newest version")
 	w.awaitGuest(t)
@@ -149,7 +154,7 @@ func (w *world) placement() (current, other *host) {
 	return w.hosts[1], w.hosts[0]
 }
 
-// A host is an installation that offers virtual machines.
+// A host is an installation that offers containers or virtual machines.
 type host struct {
 	*testinstallation.Installation
 	address, guests string
@@ -158,20 +163,21 @@ type host struct {
 // lastHost gives each host its own loopback address, so that the hosts do not compete for ports.
 var lastHost atomic.Int32
 
-func startHost(t testing.TB, i *testinstallation.Installation, tenant string) *host {
+func startHost(t testing.TB, i *testinstallation.Installation, tenant, provider string) *host {
 	h := &host{Installation: i, address: fmt.Sprintf("127.0.2.%d", lastHost.Add(1)), guests: filepath.Join(i.Dir, "guests")}
 	t.Cleanup(func() { h.cutPower(t) })
 	h.StartServer()
 	h.startControllers()
 	h.RunIn(t, fmt.Sprintf(`{"apiVersion": "hosting.socialweb.computer/v1alpha1", "kind": "ComputeOffer", "metadata": {"name": "machines"},
-		"spec": {"repoRef": {"name": "default"}, "provider": "qemu", %s, "guestsPerRequester": 10, "requesters": [%q]}}`,
-		images(t, installedImage), tenant), "create", "-f", "-")
+		"spec": {"repoRef": {"name": "default"}, "provider": %q, %s, "guestsPerRequester": 10, "requesters": [%q]}}`,
+		provider, images(t, installedImage), tenant), "create", "-f", "-")
 	h.Run(t, "wait", "computeoffer/machines", "--for=condition=Ready", "--timeout="+testwait.Timeout.String())
 	return h
 }
 
 func (h *host) startControllers() {
-	h.StartController("--controllers=bidder,hosting", "--qemu-guests-dir="+h.guests, "--qemu-guests-address="+h.address)
+	h.StartController("--controllers=bidder,hosting", "--qemu-guests-dir="+h.guests+"/qemu", "--qemu-guests-address="+h.address,
+		"--container-guests-dir="+h.guests+"/container", "--container-guests-address="+h.address)
 }
 
 // images returns the field of an offer that has one image.
@@ -203,7 +209,7 @@ func (h *host) cutPower(t testing.TB) {
 }
 
 func (h *host) loseDisks(t testing.TB) {
-	dirs, err := supervisor.GuestDirs(h.guests)
+	dirs, err := supervisor.GuestDirs(h.guests + "/container")
 	require.NoError(t, err)
 	for _, dir := range dirs {
 		require.NoError(t, os.RemoveAll(dir))

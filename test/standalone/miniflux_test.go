@@ -5,8 +5,6 @@ package standalone
 import (
 	"context"
 	"fmt"
-	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -83,24 +81,16 @@ func TestMiniflux(t *testing.T) {
 	alice.await("kubectl infra status", "Nothing needs attention")
 }
 
-// minifluxRecipe returns the recipe with three changes: Carol hosts the application, the simulated internet
-// serves its program, and its guest gets the nameserver that the test's image lacks.
+// minifluxRecipe returns the recipe with two changes: Carol hosts the application, and the simulated internet
+// serves its program.
 func (w *world) minifluxRecipe(t *testing.T) string {
-	listener, err := net.Listen("tcp", servers+":0")
-	require.NoError(t, err)
-	server := &http.Server{Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		http.ServeFile(rw, r, filepath.Join(w.root, "bin", "miniflux.app"))
-	})}
-	go server.Serve(listener) //nolint:errcheck // it ends with Close
-	t.Cleanup(func() { _ = server.Close() })
 	return strings.NewReplacer(
-		"https://github.com", "http://"+listener.Addr().String(),
-		"runcmd:\n", "runcmd:\n      - rm -f /etc/resolv.conf; echo nameserver 192.168.127.1 >/etc/resolv.conf\n",
+		"https://github.com", w.serveFile(t, "miniflux.app"),
 		"- name: web\n", fmt.Sprintf("- name: web\n    bidderDids: [%q]\n", w.account("carol").DID),
 	).Replace(w.page(t, "../examples/miniflux.yaml"))
 }
 
-// newRelayedHost returns a machine that offers Debian machines to Alice, through the relay of her gateway.
+// newRelayedHost returns a machine that offers Debian containers to Alice, through the relay of her gateway.
 func (w *world) newRelayedHost(alice *machine, name, ports string) *machine {
 	t := alice.T
 	m := w.newMachine(t)
@@ -112,6 +102,7 @@ func (w *world) newRelayedHost(alice *machine, name, ports string) *machine {
 	require.NoError(t, err)
 	_, err = m.do("cat >>/etc/infra-apiserver/standalone.yaml; systemctl start infra-apiserver", fmt.Sprintf(`offer:
   requesters: [%q]
+  provider: container
   guestsPerRequester: 2
   images: [{name: debian, source: %q}]
   ports: %s

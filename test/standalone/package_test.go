@@ -10,18 +10,31 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// packageScript runs as root in a Debian virtual machine. The script starts a guest as a sandboxed
-// process, because a nested virtual machine would take hours to boot under emulation.
-const packageScript = `set -eux
+// These scripts run as root in a Debian virtual machine without KVM. The guest in it is a container.
+const (
+	packageFunctions = `set -eux
 echo nameserver ` + servers + ` >/etc/resolv.conf # the test image has no resolver
+guest() { kubectl-infra ssh web -- "$@"; }
+redis() { guest "exec 3<>/dev/tcp/127.0.0.1/6379; printf '$1\r\nQUIT\r\n' >&3; cat <&3"; }
+started() { guest 'stat -c %i /run/systemd/private; systemctl show --property=MainPID docker'; }
+check() {
+  for i in $(seq 100); do redis 'GET key' | grep -q kept && return; sleep 3; done
+  return 1
+}
+`
+	installScript = packageFunctions + `
 cp ca.crt /usr/local/share/ca-certificates/test.crt
 cat ca.crt >>/etc/ssl/certs/ca-certificates.crt
-dpkg --install *_1.2.3_amd64.deb
+apt-get -qq update
+apt-get -qq install ./*_1.2.3_amd64.deb apparmor # The package recommends crun.
+systemctl start apparmor
+grep -q crun /sys/kernel/security/apparmor/profiles
+grep -qw memory /sys/fs/cgroup/cgroup.controllers
+[ ! -e /dev/kvm ]
 dpkg --fsys-tarfile *_1.2.3_amd64.deb | tar -xO ./usr/share/doc/infra-apiserver/LICENSE.dependencies | grep golang.org/x/crypto@
 if systemctl start infra-apiserver; then exit 1; fi
-infra-apiserver standalone setup dave.test --request-from dave.test --password-file password
-config=/etc/infra-apiserver/standalone.yaml
-echo "offer: {provider: local, requesters: [\"$(cat did)\"], images: [{name: host}]}" >>$config
+echo y | script -qec "infra-apiserver standalone setup dave.test --offer-to dave.test --request-from dave.test --password-file password --image $(cat image)" |
+  tee /dev/stderr | grep -q 'run as containers'
 systemctl enable --now infra-apiserver
 infra-apiserver standalone status
 for program in infra-apiserver kubectl-infra; do
@@ -31,20 +44,19 @@ done
 [[ $(kubectl_complete-infra cre) = create* ]]
 [ -f /usr/lib/systemd/user/infra-apiserver.service ]
 
-systemd-run --setenv=HOME=/root --property=StandardOutput=file:/root/run.log kubectl-infra run --ttl=3h -- 'echo kept >file; echo started; exec sleep 9999'
-for i in $(seq 600); do grep -qs started run.log && break; sleep 1; done
-guest=$(grep -o 'einf/run-[a-z0-9]*' run.log | head -1)
-sleeper=$(pgrep -xf 'sleep 9999')
-check() {
-  for i in $(seq 60); do [ "$(kubectl-infra ssh "$guest" -- cat file)" = kept ] && break; sleep 3; done
-  [ "$i" -lt 60 ]
-  [ "$(pgrep -xf 'sleep 9999')" = "$sleeper" ]
-}
+kubectl-infra create web --timeout=20m
+guest 'set -e; systemctl enable --now docker; [ $(docker info --format {{.Driver}}) = overlay2 ]
+  docker run -d --name redis --restart always --cpus 0.5 --memory 200m --ulimit nofile=900000 --ulimit memlock=-1 -v data:/data -p 6379:6379 redis:8 \
+    redis-server --save 3600 1
+  [ $(cat /sys/fs/cgroup/memory.max) = 1073741824 ]; grep -qx "50000 100000" /sys/fs/cgroup/system.slice/docker-*/cpu.max
+  if echo max >/sys/fs/cgroup/memory.max; then exit 1; fi'
+for i in $(seq 20); do redis 'SET key kept' | grep -c OK | grep -qx 2 && break; sleep 3; done
+before=$(started)
 
-before=$(systemctl show --property=MainPID infra-apiserver)
+service=$(systemctl show --property=MainPID infra-apiserver)
 dpkg --install *_1.2.4_amd64.deb
 systemctl is-active infra-apiserver
-[ "$(systemctl show --property=MainPID infra-apiserver)" != "$before" ]
+[ "$(systemctl show --property=MainPID infra-apiserver)" != "$service" ]
 check
 
 dpkg --purge infra-apiserver
@@ -52,21 +64,40 @@ if systemctl is-active infra-apiserver || [ -e /usr/bin/infra-apiserver ]; then 
 dpkg --install *_1.2.4_amd64.deb
 systemctl enable --now infra-apiserver
 check
+[ "$(started)" = "$before" ]
 echo all checks passed
 `
+	// Redis saves the key only if the host's shutdown lets the guest shut down in order.
+	rebootScript = packageFunctions + `
+systemctl start infra-apiserver
+check
+infra-apiserver standalone status
+echo all checks passed
+`
+)
 
-// testPackage installs the Debian package on a system with systemd, and starts a guest. It then
-// upgrades, purges and reinstalls the package. The guest must keep running throughout.
+// testPackage installs the Debian package on a system with systemd, cgroup v2 and AppArmor, which then rents a
+// container from itself and runs Docker in it. The guest must keep running while the package is upgraded, purged
+// and installed again, and must keep its data through a reboot of the system.
 func testPackage(t *testing.T, w *world) {
 	m, dave := w.newMachine(t), w.account("dave")
 	w.release(t, "v1.2.4")
-	for name, content := range map[string]string{"test.sh": packageScript, "password": dave.Password, "did": dave.DID} {
+	const guestImage = "machine/services-installed.qcow2"
+	image := w.serveFile(t, guestImage) + "/debian.qcow2#sha256=" + sh(t, `sha256sum "$1" | head -c 64`, filepath.Join(w.root, "bin", guestImage))
+	for name, content := range map[string]string{"install.sh": installScript, "reboot.sh": rebootScript, "password": dave.Password, "image": image} {
 		require.NoError(t, os.WriteFile(filepath.Join(m.home, name), []byte(content), 0o600))
 	}
-	m.run(`infra-apiserver dev --guests=qemu --qemu-guests-image ` + filepath.Join(w.root, "bin", "machine", "cloud.qcow2") + ` >service.log 2>&1 &`)
+	m.run(`infra-apiserver dev --guests=qemu --qemu-guests-image ` + filepath.Join(w.root, "bin", "machine", "services-bare.qcow2") + ` >service.log 2>&1 &`)
 	m.await("cat service.log", "\nready")
-	out := m.run(`tar -c test.sh password did -C ` + w.dir + ` ca.crt -C release infra-apiserver_1.2.3_amd64.deb infra-apiserver_1.2.4_amd64.deb |
-		kubectl-infra --kubeconfig .infra/admin.kubeconfig run --memory=2Gi --timeout=25m --ttl=2h -- \
-		'tar -x && { bash test.sh || { journalctl -u infra-apiserver -n 50; cat run.log; exit 1; }; }'`)
-	require.Contains(t, out, "all checks passed\n")
+	const plugin = "kubectl-infra --kubeconfig .infra/admin.kubeconfig "
+	m.run(plugin + `create host --memory=3Gi --storage=20Gi --timeout=25m
+		tar -c install.sh reboot.sh password image -C ` + w.dir + ` ca.crt -C release infra-apiserver_1.2.3_amd64.deb infra-apiserver_1.2.4_amd64.deb |
+		` + plugin + `ssh host -- tar -x`)
+	runScript := func(name string) {
+		out := m.run(plugin + `ssh host -- 'bash ` + name + ` >` + name + `.log 2>&1 || { journalctl -n 50; tail -n 30 /var/lib/infra-apiserver/container/*/*/*/guests/{*.log,*/state/console.log}; }; cat ` + name + `.log'`)
+		require.Contains(t, out, "\nall checks passed\n")
+	}
+	runScript("install.sh")
+	m.run(plugin + "restart host --timeout=25m")
+	runScript("reboot.sh")
 }

@@ -133,6 +133,18 @@ func (w *world) release(t *testing.T, version string) {
 
 func (w *world) account(name string) testpds.Account { return w.pds.Clients()[name].Account }
 
+// serveFile returns the URL of a web server that answers every request with a file in bin.
+func (w *world) serveFile(t *testing.T, name string) string {
+	listener, err := net.Listen("tcp", servers+":0")
+	require.NoError(t, err)
+	server := &http.Server{Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		http.ServeFile(rw, r, filepath.Join(w.root, "bin", name))
+	})}
+	go server.Serve(listener) //nolint:errcheck // it ends with Close
+	t.Cleanup(func() { _ = server.Close() })
+	return "http://" + listener.Addr().String()
+}
+
 // page returns the text of a file in docs.
 func (w *world) page(t *testing.T, name string) string {
 	data, err := os.ReadFile(filepath.Join(w.root, "docs", name))
