@@ -47,10 +47,10 @@ done
 kubectl-infra create web --timeout=20m
 guest 'set -e; systemctl enable --now docker; [ $(docker info --format {{.Driver}}) = overlay2 ]
   docker run -d --name redis --restart always --cpus 0.5 --memory 200m --ulimit nofile=900000 --ulimit memlock=-1 -v data:/data -p 6379:6379 redis:8 \
-    redis-server --save 3600 1
+    redis-server --save 3600 1 --protected-mode no
   [ $(cat /sys/fs/cgroup/memory.max) = 1073741824 ]; grep -qx "50000 100000" /sys/fs/cgroup/system.slice/docker-*/cpu.max
   if echo max >/sys/fs/cgroup/memory.max; then exit 1; fi'
-for i in $(seq 20); do redis 'SET key kept' | grep -c OK | grep -qx 2 && break; sleep 3; done
+for i in $(seq 20); do redis 'SET key kept' | grep -c OK | grep -qx 2 && break; [ $i -lt 20 ]; sleep 3; done
 before=$(started)
 
 service=$(systemctl show --property=MainPID infra-apiserver)
