@@ -21,7 +21,7 @@ spec:
   resources:
   - group: socialweb.computer
     name: atprotorepos
-    schema: v1alpha1-a703d10d.atprotorepos.socialweb.computer
+    schema: v1alpha1-53ce1e4c.atprotorepos.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-ca3680c2.computecontracts.socialweb.computer
+    schema: v1alpha1-40b31398.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -41,7 +41,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfracollections
-    schema: v1alpha1-eae87ffe.ephemeralinfracollections.socialweb.computer
+    schema: v1alpha1-e5e4dcf7.ephemeralinfracollections.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-5e4e477f.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-3b70fd9d.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -61,7 +61,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infracollections
-    schema: v1alpha1-091db64f.infracollections.socialweb.computer
+    schema: v1alpha1-aa72447d.infracollections.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-308f5f99.infras.socialweb.computer
+    schema: v1alpha1-94b29376.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -90,8 +90,8 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 	}}
 	infra, einfra := deployment.Infra(), deployment.EphemeralInfra()
 	infras, ephemeral := infracollection.InfraCollection(), infracollection.EphemeralInfraCollection()
-	infras.Admit = c.admit(execution.ForInfraCollections(repos))
-	ephemeral.Admit = c.admit(execution.ForEphemeralInfraCollections(repos))
+	infras.Admit = admitReferences("InfraCollection", c.admit(execution.ForInfraCollections(repos)))
+	ephemeral.Admit = admitReferences("EphemeralInfraCollection", c.admit(execution.ForEphemeralInfraCollections(repos)))
 	warner := guestwarning.Warner{Resources: made, HostCluster: c.generic.SharedInformerFactory != nil}
 	admit := func(ctx context.Context, obj, old runtime.Object) error {
 		err := secrets.Spec(deployment.SpecOf).Admit(reader)(ctx, obj, old)
@@ -102,7 +102,7 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 		}
 		return err
 	}
-	infra.Admit, einfra.Admit = admit, admit
+	infra.Admit, einfra.Admit = admitReferences("Infra", admit), admitReferences("EphemeralInfra", admit)
 	if storage, ok := c.extra.Storage.(*repoStorage); ok && c.extra.ComputeContracts {
 		infra.BeforeUpdate = storage.recovery.KeepTombstone
 	}

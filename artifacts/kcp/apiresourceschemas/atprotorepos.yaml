@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-a703d10d.atprotorepos.socialweb.computer
+  name: v1alpha1-53ce1e4c.atprotorepos.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -233,6 +233,40 @@ spec:
                 It is absent if the lag is unknown.
               format: int64
               type: integer
+            notified:
+              description: notified lists at most 64 problems of the workspace whose
+                end the notifier has yet to report.
+              items:
+                description: NotifiedProblem identifies a problem that a notification
+                  has reported.
+                properties:
+                  contract:
+                    description: contract is the name of the contract, if the problem
+                      concerns only one.
+                    type: string
+                  kind:
+                    description: kind is the kind of the object.
+                    type: string
+                  lostAward:
+                    description: lostAward identifies the guest, if the problem is
+                      a loss.
+                    type: string
+                  name:
+                    description: name is the name of the object.
+                    type: string
+                  object:
+                    description: object is the name that the notification has used.
+                    type: string
+                  reason:
+                    description: reason is the reason of the problem.
+                    type: string
+                required:
+                - kind
+                - object
+                - reason
+                type: object
+              type: array
+              x-kubernetes-list-type: atomic
             observedGeneration:
               description: observedGeneration is the metadata.generation that was
                 most recently reconciled.

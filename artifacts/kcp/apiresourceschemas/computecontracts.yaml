@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-ca3680c2.computecontracts.socialweb.computer
+  name: v1alpha1-40b31398.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -549,7 +549,8 @@ spec:
                   type: string
                 mayBeFull:
                   description: mayBeFull is true if a bidder has not bid although
-                    its offering fits the request.
+                    its offering fits the request, or if the guest that this contract
+                    replaces holds a declared port on the bidder's machine.
                   type: boolean
                 noOffering:
                   description: noOffering is true while none of the bidders that were
@@ -1096,6 +1097,12 @@ spec:
                 type: string
               type: array
               x-kubernetes-list-type: atomic
+            unhealthySince:
+              description: unhealthySince is set if the checks were failing when they
+                started over, for example at a restart. It is removed when they pass,
+                or when the guest is stopped on request.
+              format: date-time
+              type: string
             userDataKeepsRunning:
               description: userDataKeepsRunning is true while user data has run for
                 over ten minutes. It then counts as a service.

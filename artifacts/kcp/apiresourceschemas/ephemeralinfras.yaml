@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-5e4e477f.ephemeralinfras.socialweb.computer
+  name: v1alpha1-3b70fd9d.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -608,12 +608,40 @@ spec:
                   - Delete
                   - Retain
                   type: string
+                eventSourceRefs:
+                  description: eventSourceRefs is stored, but has no effect, because
+                    the AtprotoRepo selects the event source.
+                  items:
+                    description: EventSourceReference names an event source of another
+                      implementation of this API.
+                    properties:
+                      kind:
+                        description: kind of the event source.
+                        type: string
+                      name:
+                        description: name of the event source.
+                        type: string
+                      workspace:
+                        description: workspace of the event source.
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  type: array
+                  x-kubernetes-list-type: atomic
                 repoRef:
                   description: repoRef names the AtprotoRepo whose repository holds
                     the record. It is immutable while the object is bound.
                   properties:
+                    kind:
+                      description: kind must be AtprotoRepo, if it is set.
+                      type: string
                     name:
                       description: name of the AtprotoRepo.
+                      type: string
+                    workspace:
+                      description: workspace must be the logical cluster name of the
+                        object's own workspace, if it is set.
                       type: string
                   required:
                   - name
@@ -735,7 +763,21 @@ spec:
                     type: string
                   secretRef:
                     description: secretRef is the Secret whose data is delivered to
-                      the guest.
+                      the guest. It is required unless secretsRef is set.
+                    properties:
+                      name:
+                        description: name of the Secret.
+                        type: string
+                      namespace:
+                        description: namespace of the Secret. Defaults to the fulfiller's
+                          namespace.
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  secretsRef:
+                    description: secretsRef is another spelling of secretRef. The
+                      server keeps the two equal.
                     properties:
                       name:
                         description: name of the Secret.
@@ -749,7 +791,6 @@ spec:
                     type: object
                 required:
                 - contract
-                - secretRef
                 type: object
               type: array
               x-kubernetes-list-map-keys:
@@ -1218,6 +1259,12 @@ spec:
                   description: syncedAt is when direction last changed.
                   format: date-time
                   type: string
+                syncedGeneration:
+                  description: syncedGeneration is the generation whose declaration
+                    the record has. It is absent if the record is missing or invalid,
+                    or if a hold keeps it from being applied.
+                  format: int64
+                  type: integer
                 uri:
                   description: uri is the record's at-uri.
                   type: string

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-091db64f.infracollections.socialweb.computer
+  name: v1alpha1-aa72447d.infracollections.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -38,6 +38,27 @@ spec:
         spec:
           description: spec selects the records to serve.
           properties:
+            eventSourceRefs:
+              description: eventSourceRefs is stored, but has no effect, because the
+                AtprotoRepo selects the event source.
+              items:
+                description: EventSourceReference names an event source of another
+                  implementation of this API.
+                properties:
+                  kind:
+                    description: kind of the event source.
+                    type: string
+                  name:
+                    description: name of the event source.
+                    type: string
+                  workspace:
+                    description: workspace of the event source.
+                    type: string
+                required:
+                - name
+                type: object
+              type: array
+              x-kubernetes-list-type: atomic
             execution:
               description: |-
                 execution controls whether the server runs the contracts in the records. The value is Follow or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly otherwise. To set Follow for a read-only repository, you need the RBAC verb "execute" on the collection. The reason is that another account's records then request guests at your expense.
@@ -60,8 +81,15 @@ spec:
               description: repoRef names the AtprotoRepo whose records are served.
                 It is immutable.
               properties:
+                kind:
+                  description: kind must be AtprotoRepo, if it is set.
+                  type: string
                 name:
                   description: name of the AtprotoRepo.
+                  type: string
+                workspace:
+                  description: workspace must be the logical cluster name of the object's
+                    own workspace, if it is set.
                   type: string
               required:
               - name

@@ -146,4 +146,22 @@ type AtprotoRepoStatus struct {
 	// swapMatchesLexicon is true if the PDS enforces swapRecord without any workaround. The server then
 	// does not probe the PDS again after a restart.
 	SwapMatchesLexicon bool
+	// notified lists at most 64 problems of the workspace whose end the notifier has yet to report.
+	Notified []NotifiedProblem
+}
+
+// NotifiedProblem identifies a problem that a notification has reported.
+type NotifiedProblem struct {
+	// object is the name that the notification has used.
+	Object string
+	// kind is the kind of the object.
+	Kind string
+	// name is the name of the object.
+	Name string
+	// contract is the name of the contract, if the problem concerns only one.
+	Contract string
+	// reason is the reason of the problem.
+	Reason string
+	// lostAward identifies the guest, if the problem is a loss.
+	LostAward string
 }

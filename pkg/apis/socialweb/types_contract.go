@@ -160,6 +160,8 @@ type ContractSecret struct {
 	Contract string
 	// secretRef is the Secret whose data is delivered to the guest.
 	SecretRef SecretReference
+	// secretsRef is another spelling of secretRef. The server keeps the two equal.
+	SecretsRef *SecretReference
 	// recipient identifies who is approved to receive the Secret. It is a fingerprint of the
 	// contract's bidders, keys, user data, policy and image. The server sets the fingerprint when
 	// an API write attaches the Secret or changes those fields. If an external edit of the record

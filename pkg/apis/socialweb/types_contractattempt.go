@@ -75,7 +75,8 @@ type ContractAttempt struct {
 	ClosedReason string
 	// noOffering is true while none of the bidders that were asked has published an offering.
 	NoOffering bool
-	// mayBeFull is true if a bidder has not bid although its offering fits the request.
+	// mayBeFull is true if a bidder has not bid although its offering fits the request, or if
+	// the guest that this contract replaces holds a declared port on the bidder's machine.
 	MayBeFull bool
 	// endUnconfirmed is true if the contract has finished although its host has not confirmed the end of
 	// the guest.

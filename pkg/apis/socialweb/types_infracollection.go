@@ -64,6 +64,8 @@ type InfraCollectionSpec struct {
 	// maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated
 	// condition is True if there are more records.
 	MaxItems *int32
+	// eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.
+	EventSourceRefs *[]EventSourceReference
 }
 
 // InfraCollectionStatus reports the records that a collection serves.

@@ -40,12 +40,18 @@ type RecordBinding struct {
 	// deletionPolicy controls what happens to the record when the object is deleted: Delete (the default)
 	// or Retain.
 	DeletionPolicy DeletionPolicy
+	// eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.
+	EventSourceRefs *[]EventSourceReference
 }
 
 // RepoReference names an AtprotoRepo.
 type RepoReference struct {
 	// name of the AtprotoRepo.
 	Name string
+	// kind must be AtprotoRepo, if it is set.
+	Kind string
+	// workspace must be the logical cluster name of the object's own workspace, if it is set.
+	Workspace string
 }
 
 // RecordStatus is the observed state of the object's record.
@@ -62,9 +68,22 @@ type RecordStatus struct {
 	// 8785). The declaration is the part of the record that you can edit through this API or at the
 	// PDS.
 	DeclarationHash string
+	// syncedGeneration is the generation whose declaration the record has. It is absent if the record is
+	// missing or invalid, or if a hold keeps it from being applied.
+	SyncedGeneration int64
 	// direction is the direction in which the declaration was last synchronized: Created, Pushed or
 	// Pulled. It becomes InSync once no writes are pending.
 	Direction SyncDirection
 	// syncedAt is when direction last changed.
 	SyncedAt *metav1.Time
+}
+
+// EventSourceReference names an event source of another implementation of this API.
+type EventSourceReference struct {
+	// kind of the event source.
+	Kind string
+	// name of the event source.
+	Name string
+	// workspace of the event source.
+	Workspace string
 }

@@ -88,6 +88,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.EphemeralInfraSpecApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("EphemeralInfraStatus"):
 		return &socialwebv1alpha1.EphemeralInfraStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("EventSourceReference"):
+		return &socialwebv1alpha1.EventSourceReferenceApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ExecCheck"):
 		return &socialwebv1alpha1.ExecCheckApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ExecutorClaim"):
@@ -118,6 +120,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.InfraStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("MoveStatus"):
 		return &socialwebv1alpha1.MoveStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("NotifiedProblem"):
+		return &socialwebv1alpha1.NotifiedProblemApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("PreviousGuest"):
 		return &socialwebv1alpha1.PreviousGuestApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("RecordBinding"):

@@ -149,6 +149,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.EphemeralInfraList{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraList(ref),
 		socialwebv1alpha1.EphemeralInfraSpec{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref),
 		socialwebv1alpha1.EphemeralInfraStatus{}.OpenAPIModelName():         schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref),
+		socialwebv1alpha1.EventSourceReference{}.OpenAPIModelName():         schema_pkg_apis_socialweb_v1alpha1_EventSourceReference(ref),
 		socialwebv1alpha1.ExecCheck{}.OpenAPIModelName():                    schema_pkg_apis_socialweb_v1alpha1_ExecCheck(ref),
 		socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_ExecutorClaim(ref),
 		socialwebv1alpha1.GuestDataStatus{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref),
@@ -166,6 +167,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.InfraSpec{}.OpenAPIModelName():                    schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref),
 		socialwebv1alpha1.InfraStatus{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref),
 		socialwebv1alpha1.MoveStatus{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_MoveStatus(ref),
+		socialwebv1alpha1.NotifiedProblem{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_NotifiedProblem(ref),
 		socialwebv1alpha1.PreviousGuest{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_PreviousGuest(ref),
 		socialwebv1alpha1.RecordBinding{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_RecordBinding(ref),
 		socialwebv1alpha1.RecordReference{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_RecordReference(ref),
@@ -5067,11 +5069,29 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 							Format:      "",
 						},
 					},
+					"notified": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "notified lists at most 64 problems of the workspace whose end the notifier has yet to report.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.NotifiedProblem{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName(), socialwebv1alpha1.NotifiedProblem{}.OpenAPIModelName()},
 	}
 }
 
@@ -6021,6 +6041,12 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 							Format:      "",
 						},
 					},
+					"unhealthySince": {
+						SchemaProps: spec.SchemaProps{
+							Description: "unhealthySince is set if the checks were failing when they started over, for example at a restart. It is removed when they pass, or when the guest is stopped on request.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
 					"userDataKeepsRunning": {
 						SchemaProps: spec.SchemaProps{
 							Description: "userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.",
@@ -6673,7 +6699,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"mayBeFull": {
 						SchemaProps: spec.SchemaProps{
-							Description: "mayBeFull is true if a bidder has not bid although its offering fits the request.",
+							Description: "mayBeFull is true if a bidder has not bid although its offering fits the request, or if the guest that this contract replaces holds a declared port on the bidder's machine.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -7116,8 +7142,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractSecret(ref common.ReferenceCallb
 					},
 					"secretRef": {
 						SchemaProps: spec.SchemaProps{
-							Description: "secretRef is the Secret whose data is delivered to the guest.",
+							Description: "secretRef is the Secret whose data is delivered to the guest. It is required unless secretsRef is set.",
 							Default:     map[string]interface{}{},
+							Ref:         ref(socialwebv1alpha1.SecretReference{}.OpenAPIModelName()),
+						},
+					},
+					"secretsRef": {
+						SchemaProps: spec.SchemaProps{
+							Description: "secretsRef is another spelling of secretRef. The server keeps the two equal.",
 							Ref:         ref(socialwebv1alpha1.SecretReference{}.OpenAPIModelName()),
 						},
 					},
@@ -7129,7 +7161,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractSecret(ref common.ReferenceCallb
 						},
 					},
 				},
-				Required: []string{"contract", "secretRef"},
+				Required: []string{"contract"},
 			},
 		},
 		Dependencies: []string{
@@ -7933,6 +7965,42 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_EventSourceReference(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "EventSourceReference names an event source of another implementation of this API.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"kind": {
+						SchemaProps: spec.SchemaProps{
+							Description: "kind of the event source.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"name": {
+						SchemaProps: spec.SchemaProps{
+							Description: "name of the event source.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"workspace": {
+						SchemaProps: spec.SchemaProps{
+							Description: "workspace of the event source.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"name"},
+			},
+		},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_ExecCheck(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -8675,12 +8743,30 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionSpec(ref common.Reference
 							Format:      "int32",
 						},
 					},
+					"eventSourceRefs": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.EventSourceReference{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 				Required: []string{"repoRef"},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.RepoReference{}.OpenAPIModelName()},
+			socialwebv1alpha1.EventSourceReference{}.OpenAPIModelName(), socialwebv1alpha1.RepoReference{}.OpenAPIModelName()},
 	}
 }
 
@@ -9295,6 +9381,65 @@ func schema_pkg_apis_socialweb_v1alpha1_MoveStatus(ref common.ReferenceCallback)
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_NotifiedProblem(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "NotifiedProblem identifies a problem that a notification has reported.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"object": {
+						SchemaProps: spec.SchemaProps{
+							Description: "object is the name that the notification has used.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"kind": {
+						SchemaProps: spec.SchemaProps{
+							Description: "kind is the kind of the object.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"name": {
+						SchemaProps: spec.SchemaProps{
+							Description: "name is the name of the object.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract is the name of the contract, if the problem concerns only one.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"reason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reason is the reason of the problem.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"lostAward": {
+						SchemaProps: spec.SchemaProps{
+							Description: "lostAward identifies the guest, if the problem is a loss.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"object", "kind", "reason"},
+			},
+		},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_PreviousGuest(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -9444,12 +9589,30 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordBinding(ref common.ReferenceCallba
 							Enum:        []interface{}{"Delete", "Retain"},
 						},
 					},
+					"eventSourceRefs": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.EventSourceReference{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 				Required: []string{"repoRef"},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.RepoReference{}.OpenAPIModelName()},
+			socialwebv1alpha1.EventSourceReference{}.OpenAPIModelName(), socialwebv1alpha1.RepoReference{}.OpenAPIModelName()},
 	}
 }
 
@@ -9518,6 +9681,13 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordStatus(ref common.ReferenceCallbac
 							Format:      "",
 						},
 					},
+					"syncedGeneration": {
+						SchemaProps: spec.SchemaProps{
+							Description: "syncedGeneration is the generation whose declaration the record has. It is absent if the record is missing or invalid, or if a hold keeps it from being applied.",
+							Type:        []string{"integer"},
+							Format:      "int64",
+						},
+					},
 					"direction": {
 						SchemaProps: spec.SchemaProps{
 							Description: "direction is the direction in which the declaration was last synchronized: Created, Pushed or Pulled. It becomes InSync once no writes are pending.\n\nPossible enum values:\n - `\"Created\"` means that the record was created together with the object.\n - `\"InSync\"` means that the record contains the declaration and the observed status, and no writes are pending.\n - `\"Pulled\"` means that the object was updated from the record.\n - `\"Pushed\"` means that an API write was applied to the record.",
@@ -9551,6 +9721,20 @@ func schema_pkg_apis_socialweb_v1alpha1_RepoReference(ref common.ReferenceCallba
 						SchemaProps: spec.SchemaProps{
 							Description: "name of the AtprotoRepo.",
 							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"kind": {
+						SchemaProps: spec.SchemaProps{
+							Description: "kind must be AtprotoRepo, if it is set.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"workspace": {
+						SchemaProps: spec.SchemaProps{
+							Description: "workspace must be the logical cluster name of the object's own workspace, if it is set.",
 							Type:        []string{"string"},
 							Format:      "",
 						},

@@ -25,6 +25,12 @@ var Funcs = func(runtimeserializer.CodecFactory) []any {
 				s.Access = socialweb.RoutePrivate
 			}
 		},
+		func(s *[]socialweb.EventSourceReference, c randfill.Continue) { // JSON has no pointer to a nil list.
+			*s = make([]socialweb.EventSourceReference, c.Intn(3))
+			for i := range *s {
+				c.Fill(&(*s)[i])
+			}
+		},
 		func(s *socialweb.RecordBinding, c randfill.Continue) {
 			c.FillNoCustom(s)
 			if s.DeletionPolicy == "" {

@@ -26,6 +26,8 @@ const (
 	ReasonNotApproved = "NotApproved"
 	// ReasonConnectionFailed means that the guest cannot offer a name, or cannot reach its target.
 	ReasonConnectionFailed = "ConnectionFailed"
+	// ReasonSecretHookFailed means that the guest has the Secret, but /etc/infra/secret-changed has failed.
+	ReasonSecretHookFailed = "SecretHookFailed"
 )
 
 // AnnotationConnected is "true" on a ComputeContract that was requested, adopted or undeleted with an

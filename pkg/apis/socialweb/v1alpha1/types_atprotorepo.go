@@ -186,4 +186,30 @@ type AtprotoRepoStatus struct {
 	// does not probe the PDS again after a restart.
 	// +optional
 	SwapMatchesLexicon bool `json:"swapMatchesLexicon,omitempty"`
+	// notified lists at most 64 problems of the workspace whose end the notifier has yet to report.
+	// +optional
+	// +listType=atomic
+	Notified []NotifiedProblem `json:"notified,omitempty"`
+}
+
+// NotifiedProblem identifies a problem that a notification has reported.
+type NotifiedProblem struct {
+	// object is the name that the notification has used.
+	// +required
+	Object string `json:"object"`
+	// kind is the kind of the object.
+	// +required
+	Kind string `json:"kind"`
+	// name is the name of the object.
+	// +optional
+	Name string `json:"name,omitempty"`
+	// contract is the name of the contract, if the problem concerns only one.
+	// +optional
+	Contract string `json:"contract,omitempty"`
+	// reason is the reason of the problem.
+	// +required
+	Reason string `json:"reason"`
+	// lostAward identifies the guest, if the problem is a loss.
+	// +optional
+	LostAward string `json:"lostAward,omitempty"`
 }

@@ -197,9 +197,12 @@ type ContractSecret struct {
 	// contract is the name of the contract in spec.contracts.
 	// +required
 	Contract string `json:"contract"`
-	// secretRef is the Secret whose data is delivered to the guest.
-	// +required
+	// secretRef is the Secret whose data is delivered to the guest. It is required unless secretsRef is set.
+	// +optional
 	SecretRef SecretReference `json:"secretRef"`
+	// secretsRef is another spelling of secretRef. The server keeps the two equal.
+	// +optional
+	SecretsRef *SecretReference `json:"secretsRef,omitempty"`
 	// recipient identifies who is approved to receive the Secret. It is a fingerprint of the
 	// contract's bidders, keys, user data, policy and image. The server sets the fingerprint when
 	// an API write attaches the Secret or changes those fields. If an external edit of the record

@@ -104,7 +104,8 @@ type ContractAttempt struct {
 	// noOffering is true while none of the bidders that were asked has published an offering.
 	// +optional
 	NoOffering bool `json:"noOffering,omitempty"`
-	// mayBeFull is true if a bidder has not bid although its offering fits the request.
+	// mayBeFull is true if a bidder has not bid although its offering fits the request, or if
+	// the guest that this contract replaces holds a declared port on the bidder's machine.
 	// +optional
 	MayBeFull bool `json:"mayBeFull,omitempty"`
 	// endUnconfirmed is true if the contract has finished although its host has not confirmed the end of

@@ -80,6 +80,10 @@ type InfraCollectionSpec struct {
 	// +optional
 	// +default=1000
 	MaxItems *int32 `json:"maxItems,omitempty"`
+	// eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.
+	// +optional
+	// +listType=atomic
+	EventSourceRefs *[]EventSourceReference `json:"eventSourceRefs,omitempty"`
 }
 
 // InfraCollectionStatus reports the records that a collection serves.

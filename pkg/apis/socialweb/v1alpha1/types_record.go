@@ -46,6 +46,10 @@ type RecordBinding struct {
 	// +optional
 	// +default="Delete"
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
+	// eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.
+	// +optional
+	// +listType=atomic
+	EventSourceRefs *[]EventSourceReference `json:"eventSourceRefs,omitempty"`
 }
 
 // RepoReference names an AtprotoRepo.
@@ -53,6 +57,12 @@ type RepoReference struct {
 	// name of the AtprotoRepo.
 	// +required
 	Name string `json:"name"`
+	// kind must be AtprotoRepo, if it is set.
+	// +optional
+	Kind string `json:"kind,omitempty"`
+	// workspace must be the logical cluster name of the object's own workspace, if it is set.
+	// +optional
+	Workspace string `json:"workspace,omitempty"`
 }
 
 // RecordStatus is the observed state of the object's record.
@@ -73,6 +83,10 @@ type RecordStatus struct {
 	// PDS.
 	// +optional
 	DeclarationHash string `json:"declarationHash,omitempty"`
+	// syncedGeneration is the generation whose declaration the record has. It is absent if the record is
+	// missing or invalid, or if a hold keeps it from being applied.
+	// +optional
+	SyncedGeneration int64 `json:"syncedGeneration,omitempty"`
 	// direction is the direction in which the declaration was last synchronized: Created, Pushed or
 	// Pulled. It becomes InSync once no writes are pending.
 	// +optional
@@ -80,4 +94,17 @@ type RecordStatus struct {
 	// syncedAt is when direction last changed.
 	// +optional
 	SyncedAt *metav1.Time `json:"syncedAt,omitempty"`
+}
+
+// EventSourceReference names an event source of another implementation of this API.
+type EventSourceReference struct {
+	// kind of the event source.
+	// +optional
+	Kind string `json:"kind,omitempty"`
+	// name of the event source.
+	// +required
+	Name string `json:"name"`
+	// workspace of the event source.
+	// +optional
+	Workspace string `json:"workspace,omitempty"`
 }

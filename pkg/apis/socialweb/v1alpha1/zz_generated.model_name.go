@@ -216,6 +216,11 @@ func (in EphemeralInfraStatus) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in EventSourceReference) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EventSourceReference"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in ExecCheck) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecCheck"
 }
@@ -298,6 +303,11 @@ func (in InfraStatus) OpenAPIModelName() string {
 // OpenAPIModelName returns the OpenAPI model name for this type.
 func (in MoveStatus) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.MoveStatus"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in NotifiedProblem) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.NotifiedProblem"
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.

@@ -41,6 +41,9 @@ func ValidateAtprotoRepoUpdate(repo, old *socialweb.AtprotoRepo) field.ErrorList
 	return append(errs, validateAccountUpdate(repo, old, path)...)
 }
 
+// MaxNotified limits status.notified of an AtprotoRepo.
+const MaxNotified = 64
+
 // ValidateAtprotoRepoStatusUpdate checks a write of an AtprotoRepo's status.
 func ValidateAtprotoRepoStatusUpdate(repo, old *socialweb.AtprotoRepo) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&repo.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
@@ -60,6 +63,9 @@ func ValidateAtprotoRepoStatusUpdate(repo, old *socialweb.AtprotoRepo) field.Err
 	}
 	if s.Access != "" {
 		errs = append(errs, validateEnum(s.Access, repoAccesses, path.Child("access"))...)
+	}
+	if len(s.Notified) > MaxNotified {
+		errs = append(errs, field.TooMany(path.Child("notified"), len(s.Notified), MaxNotified))
 	}
 	return append(errs, validateConditions(s.Conditions, path.Child("conditions"))...)
 }

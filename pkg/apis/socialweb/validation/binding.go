@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
@@ -23,10 +25,31 @@ func validateBinding(b *socialweb.RecordBinding, collection string, path *field.
 	} else {
 		errs = append(errs, validateSubdomain(b.RepoRef.Name, at)...)
 	}
+	errs = append(errs, validateSourceReferences(b.RepoRef, b.EventSourceRefs, path)...)
 	if b.URI != "" {
 		errs = append(errs, validateRecordURI(b.URI, collection, path.Child("uri"))...)
 	}
 	return append(errs, validateEnum(b.DeletionPolicy, deletionPolicies, path.Child("deletionPolicy"))...)
+}
+
+// maxEventSources limits eventSourceRefs, and maxReferencePart limits each field of a reference.
+const maxEventSources, maxReferencePart = 16, 253
+
+// validateSourceReferences checks repoRef.kind and eventSourceRefs. Only the server can check repoRef.workspace.
+func validateSourceReferences(repo socialweb.RepoReference, sources *[]socialweb.EventSourceReference, path *field.Path) (errs field.ErrorList) {
+	if repo.Kind != "" && repo.Kind != "AtprotoRepo" {
+		errs = append(errs, field.Invalid(path.Child("repoRef", "kind"), shorten(repo.Kind), "only an AtprotoRepo can hold records: use AtprotoRepo, or omit the field"))
+	}
+	list, path := ptr.Deref(sources, nil), path.Child("eventSourceRefs")
+	if len(list) > maxEventSources {
+		return append(errs, field.TooMany(path, len(list), maxEventSources))
+	}
+	for i, source := range list {
+		errs = append(errs, validateSubdomain(source.Name, path.Index(i).Child("name"))...)
+		errs = append(errs, validateLength(source.Kind, maxReferencePart, path.Index(i).Child("kind"))...)
+		errs = append(errs, validateLength(source.Workspace, maxReferencePart, path.Index(i).Child("workspace"))...)
+	}
+	return errs
 }
 
 // validatePrivate rejects a spec.private that contradicts spec.record.
@@ -51,7 +74,7 @@ func validateBindingUpdate(now, old *socialweb.RecordBinding, status *socialweb.
 	}
 	const remedy = "unbind the object first (remove spec.record), then bind it again"
 	var errs field.ErrorList
-	if now.RepoRef != old.RepoRef {
+	if now.RepoRef.Name != old.RepoRef.Name {
 		errs = append(errs, field.Invalid(path.Child("repoRef", "name"), now.RepoRef.Name,
 			fmt.Sprintf("cannot change from %q while the object is bound: %s", old.RepoRef.Name, remedy)))
 	}
@@ -79,6 +102,10 @@ func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 		at := path.Index(i)
 		errs = append(errs, validateSecretReference(secret.SecretRef, at.Child("secretRef"))...)
 		errs = append(errs, validateLength(secret.Recipient, MaxRecipient, at.Child("recipient"))...)
+		if other := secret.SecretsRef; other != nil && *other != secret.SecretRef {
+			errs = append(errs, field.Invalid(at.Child("secretsRef"), shorten(other.Name), "is another spelling of secretRef, which names a different Secret: remove one of the two"))
+		}
+		unchanged := func(was socialweb.ContractSecret) bool { return equality.Semantic.DeepEqual(was, secret) }
 		contract := at.Child("contract")
 		switch {
 		case secret.Contract == "":
@@ -86,7 +113,7 @@ func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 		case seen[secret.Contract]:
 			errs = append(errs, field.Duplicate(contract, shorten(secret.Contract)))
 		case contractNamed(spec, secret.Contract) != nil:
-		case old != nil && slices.Contains(old.Secrets, secret) && contractNamed(old, secret.Contract) == nil:
+		case old != nil && slices.ContainsFunc(old.Secrets, unchanged) && contractNamed(old, secret.Contract) == nil:
 		default:
 			errs = append(errs, field.Invalid(contract, shorten(secret.Contract), "there is no such contract in spec.contracts: declare it, or remove the secret"))
 		}

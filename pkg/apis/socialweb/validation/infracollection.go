@@ -57,7 +57,7 @@ func validateCollectionCreate(m *metav1.ObjectMeta, spec *socialweb.InfraCollect
 func validateCollectionUpdate(m, old *metav1.ObjectMeta, spec, was *socialweb.InfraCollectionSpec) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(m, old, field.NewPath("metadata"))
 	path := field.NewPath("spec")
-	if spec.RepoRef != was.RepoRef {
+	if spec.RepoRef.Name != was.RepoRef.Name {
 		errs = append(errs, field.Invalid(path.Child("repoRef", "name"), shorten(spec.RepoRef.Name),
 			fmt.Sprintf("cannot change from %q: create another collection for another repository", was.RepoRef.Name)))
 	}
@@ -69,7 +69,7 @@ func validateCollectionUpdate(m, old *metav1.ObjectMeta, spec, was *socialweb.In
 
 // validateCollectionSpec checks the mutable fields of a collection's spec.
 func validateCollectionSpec(spec *socialweb.InfraCollectionSpec, path *field.Path) field.ErrorList {
-	var errs field.ErrorList
+	errs := validateSourceReferences(spec.RepoRef, spec.EventSourceRefs, path)
 	if spec.Execution != "" {
 		errs = append(errs, validateEnum(spec.Execution, executionPolicies, path.Child("execution"))...)
 	}

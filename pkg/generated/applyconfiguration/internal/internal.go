@@ -112,6 +112,12 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: lagSeconds
       type:
         scalar: numeric
+    - name: notified
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.NotifiedProblem
+          elementRelationship: atomic
     - name: observedGeneration
       type:
         scalar: numeric
@@ -472,6 +478,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: unhealthySince
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
     - name: userDataKeepsRunning
       type:
         scalar: boolean
@@ -884,6 +893,9 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.SecretReference
       default: {}
+    - name: secretsRef
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.SecretReference
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractStatus
   map:
     fields:
@@ -1139,6 +1151,19 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus
           elementRelationship: atomic
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EventSourceReference
+  map:
+    fields:
+    - name: kind
+      type:
+        scalar: string
+    - name: name
+      type:
+        scalar: string
+      default: ""
+    - name: workspace
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecCheck
   map:
     fields:
@@ -1393,6 +1418,12 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.InfraCollectionSpec
   map:
     fields:
+    - name: eventSourceRefs
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EventSourceReference
+          elementRelationship: atomic
     - name: execution
       type:
         scalar: string
@@ -1599,6 +1630,30 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: step
       type:
         scalar: numeric
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.NotifiedProblem
+  map:
+    fields:
+    - name: contract
+      type:
+        scalar: string
+    - name: kind
+      type:
+        scalar: string
+      default: ""
+    - name: lostAward
+      type:
+        scalar: string
+    - name: name
+      type:
+        scalar: string
+    - name: object
+      type:
+        scalar: string
+      default: ""
+    - name: reason
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.PreviousGuest
   map:
     fields:
@@ -1648,6 +1703,12 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: Delete
+    - name: eventSourceRefs
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EventSourceReference
+          elementRelationship: atomic
     - name: repoRef
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RepoReference
@@ -1684,16 +1745,25 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: syncedAt
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: syncedGeneration
+      type:
+        scalar: numeric
     - name: uri
       type:
         scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RepoReference
   map:
     fields:
+    - name: kind
+      type:
+        scalar: string
     - name: name
       type:
         scalar: string
       default: ""
+    - name: workspace
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Route
   map:
     fields:

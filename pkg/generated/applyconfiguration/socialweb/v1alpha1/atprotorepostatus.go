@@ -40,6 +40,8 @@ type AtprotoRepoStatusApplyConfiguration struct {
 	// swapMatchesLexicon is true if the PDS enforces swapRecord without any workaround. The server then
 	// does not probe the PDS again after a restart.
 	SwapMatchesLexicon *bool `json:"swapMatchesLexicon,omitempty"`
+	// notified lists at most 64 problems of the workspace whose end the notifier has yet to report.
+	Notified []NotifiedProblemApplyConfiguration `json:"notified,omitempty"`
 }
 
 // AtprotoRepoStatusApplyConfiguration constructs a declarative configuration of the AtprotoRepoStatus type for use with
@@ -146,5 +148,18 @@ func (b *AtprotoRepoStatusApplyConfiguration) WithExecutor(value *ExecutorClaimA
 // If called multiple times, the SwapMatchesLexicon field is set to the value of the last call.
 func (b *AtprotoRepoStatusApplyConfiguration) WithSwapMatchesLexicon(value bool) *AtprotoRepoStatusApplyConfiguration {
 	b.SwapMatchesLexicon = &value
+	return b
+}
+
+// WithNotified adds the given value to the Notified field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Notified field.
+func (b *AtprotoRepoStatusApplyConfiguration) WithNotified(values ...*NotifiedProblemApplyConfiguration) *AtprotoRepoStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithNotified")
+		}
+		b.Notified = append(b.Notified, *values[i])
+	}
 	return b
 }

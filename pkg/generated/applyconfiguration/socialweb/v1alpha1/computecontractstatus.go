@@ -57,6 +57,9 @@ type ComputeContractStatusApplyConfiguration struct {
 	Data *GuestDataStatusApplyConfiguration `json:"data,omitempty"`
 	// checksDigest identifies the checks and the power request to which the condition Healthy applies.
 	ChecksDigest *string `json:"checksDigest,omitempty"`
+	// unhealthySince is set if the checks were failing when they started over, for example at a restart. It is
+	// removed when they pass, or when the guest is stopped on request.
+	UnhealthySince *v1.Time `json:"unhealthySince,omitempty"`
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
 	UserDataKeepsRunning *bool `json:"userDataKeepsRunning,omitempty"`
 	// endsAt is when the host will end the guest. It is set together with the condition Ending.
@@ -227,6 +230,14 @@ func (b *ComputeContractStatusApplyConfiguration) WithData(value *GuestDataStatu
 // If called multiple times, the ChecksDigest field is set to the value of the last call.
 func (b *ComputeContractStatusApplyConfiguration) WithChecksDigest(value string) *ComputeContractStatusApplyConfiguration {
 	b.ChecksDigest = &value
+	return b
+}
+
+// WithUnhealthySince sets the UnhealthySince field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the UnhealthySince field is set to the value of the last call.
+func (b *ComputeContractStatusApplyConfiguration) WithUnhealthySince(value v1.Time) *ComputeContractStatusApplyConfiguration {
+	b.UnhealthySince = &value
 	return b
 }
 

@@ -9,8 +9,10 @@ package v1alpha1
 type ContractSecretApplyConfiguration struct {
 	// contract is the name of the contract in spec.contracts.
 	Contract *string `json:"contract,omitempty"`
-	// secretRef is the Secret whose data is delivered to the guest.
+	// secretRef is the Secret whose data is delivered to the guest. It is required unless secretsRef is set.
 	SecretRef *SecretReferenceApplyConfiguration `json:"secretRef,omitempty"`
+	// secretsRef is another spelling of secretRef. The server keeps the two equal.
+	SecretsRef *SecretReferenceApplyConfiguration `json:"secretsRef,omitempty"`
 	// recipient identifies who is approved to receive the Secret. It is a fingerprint of the
 	// contract's bidders, keys, user data, policy and image. The server sets the fingerprint when
 	// an API write attaches the Secret or changes those fields. If an external edit of the record
@@ -37,6 +39,14 @@ func (b *ContractSecretApplyConfiguration) WithContract(value string) *ContractS
 // If called multiple times, the SecretRef field is set to the value of the last call.
 func (b *ContractSecretApplyConfiguration) WithSecretRef(value *SecretReferenceApplyConfiguration) *ContractSecretApplyConfiguration {
 	b.SecretRef = value
+	return b
+}
+
+// WithSecretsRef sets the SecretsRef field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the SecretsRef field is set to the value of the last call.
+func (b *ContractSecretApplyConfiguration) WithSecretsRef(value *SecretReferenceApplyConfiguration) *ContractSecretApplyConfiguration {
+	b.SecretsRef = value
 	return b
 }
 

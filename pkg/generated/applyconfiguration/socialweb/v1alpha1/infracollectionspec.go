@@ -21,6 +21,8 @@ type InfraCollectionSpecApplyConfiguration struct {
 	// maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated
 	// condition is True if there are more records.
 	MaxItems *int32 `json:"maxItems,omitempty"`
+	// eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.
+	EventSourceRefs *[]EventSourceReferenceApplyConfiguration `json:"eventSourceRefs,omitempty"`
 }
 
 // InfraCollectionSpecApplyConfiguration constructs a declarative configuration of the InfraCollectionSpec type for use with
@@ -50,5 +52,25 @@ func (b *InfraCollectionSpecApplyConfiguration) WithExecution(value socialwebv1a
 // If called multiple times, the MaxItems field is set to the value of the last call.
 func (b *InfraCollectionSpecApplyConfiguration) WithMaxItems(value int32) *InfraCollectionSpecApplyConfiguration {
 	b.MaxItems = &value
+	return b
+}
+
+func (b *InfraCollectionSpecApplyConfiguration) ensureEventSourceReferenceApplyConfigurationExists() {
+	if b.EventSourceRefs == nil {
+		b.EventSourceRefs = &[]EventSourceReferenceApplyConfiguration{}
+	}
+}
+
+// WithEventSourceRefs adds the given value to the EventSourceRefs field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the EventSourceRefs field.
+func (b *InfraCollectionSpecApplyConfiguration) WithEventSourceRefs(values ...*EventSourceReferenceApplyConfiguration) *InfraCollectionSpecApplyConfiguration {
+	b.ensureEventSourceReferenceApplyConfigurationExists()
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithEventSourceRefs")
+		}
+		*b.EventSourceRefs = append(*b.EventSourceRefs, *values[i])
+	}
 	return b
 }

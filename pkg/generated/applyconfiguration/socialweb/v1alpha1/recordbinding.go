@@ -21,6 +21,8 @@ type RecordBindingApplyConfiguration struct {
 	// deletionPolicy controls what happens to the record when the object is deleted: Delete (the default)
 	// or Retain.
 	DeletionPolicy *socialwebv1alpha1.DeletionPolicy `json:"deletionPolicy,omitempty"`
+	// eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.
+	EventSourceRefs *[]EventSourceReferenceApplyConfiguration `json:"eventSourceRefs,omitempty"`
 }
 
 // RecordBindingApplyConfiguration constructs a declarative configuration of the RecordBinding type for use with
@@ -50,5 +52,25 @@ func (b *RecordBindingApplyConfiguration) WithURI(value string) *RecordBindingAp
 // If called multiple times, the DeletionPolicy field is set to the value of the last call.
 func (b *RecordBindingApplyConfiguration) WithDeletionPolicy(value socialwebv1alpha1.DeletionPolicy) *RecordBindingApplyConfiguration {
 	b.DeletionPolicy = &value
+	return b
+}
+
+func (b *RecordBindingApplyConfiguration) ensureEventSourceReferenceApplyConfigurationExists() {
+	if b.EventSourceRefs == nil {
+		b.EventSourceRefs = &[]EventSourceReferenceApplyConfiguration{}
+	}
+}
+
+// WithEventSourceRefs adds the given value to the EventSourceRefs field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the EventSourceRefs field.
+func (b *RecordBindingApplyConfiguration) WithEventSourceRefs(values ...*EventSourceReferenceApplyConfiguration) *RecordBindingApplyConfiguration {
+	b.ensureEventSourceReferenceApplyConfigurationExists()
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithEventSourceRefs")
+		}
+		*b.EventSourceRefs = append(*b.EventSourceRefs, *values[i])
+	}
 	return b
 }

@@ -24,6 +24,9 @@ type RecordStatusApplyConfiguration struct {
 	// 8785). The declaration is the part of the record that you can edit through this API or at the
 	// PDS.
 	DeclarationHash *string `json:"declarationHash,omitempty"`
+	// syncedGeneration is the generation whose declaration the record has. It is absent if the record is
+	// missing or invalid, or if a hold keeps it from being applied.
+	SyncedGeneration *int64 `json:"syncedGeneration,omitempty"`
 	// direction is the direction in which the declaration was last synchronized: Created, Pushed or
 	// Pulled. It becomes InSync once no writes are pending.
 	Direction *socialwebv1alpha1.SyncDirection `json:"direction,omitempty"`
@@ -66,6 +69,14 @@ func (b *RecordStatusApplyConfiguration) WithRev(value string) *RecordStatusAppl
 // If called multiple times, the DeclarationHash field is set to the value of the last call.
 func (b *RecordStatusApplyConfiguration) WithDeclarationHash(value string) *RecordStatusApplyConfiguration {
 	b.DeclarationHash = &value
+	return b
+}
+
+// WithSyncedGeneration sets the SyncedGeneration field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the SyncedGeneration field is set to the value of the last call.
+func (b *RecordStatusApplyConfiguration) WithSyncedGeneration(value int64) *RecordStatusApplyConfiguration {
+	b.SyncedGeneration = &value
 	return b
 }
 

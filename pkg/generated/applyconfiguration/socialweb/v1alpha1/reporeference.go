@@ -9,6 +9,10 @@ package v1alpha1
 type RepoReferenceApplyConfiguration struct {
 	// name of the AtprotoRepo.
 	Name *string `json:"name,omitempty"`
+	// kind must be AtprotoRepo, if it is set.
+	Kind *string `json:"kind,omitempty"`
+	// workspace must be the logical cluster name of the object's own workspace, if it is set.
+	Workspace *string `json:"workspace,omitempty"`
 }
 
 // RepoReferenceApplyConfiguration constructs a declarative configuration of the RepoReference type for use with
@@ -22,5 +26,21 @@ func RepoReference() *RepoReferenceApplyConfiguration {
 // If called multiple times, the Name field is set to the value of the last call.
 func (b *RepoReferenceApplyConfiguration) WithName(value string) *RepoReferenceApplyConfiguration {
 	b.Name = &value
+	return b
+}
+
+// WithKind sets the Kind field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Kind field is set to the value of the last call.
+func (b *RepoReferenceApplyConfiguration) WithKind(value string) *RepoReferenceApplyConfiguration {
+	b.Kind = &value
+	return b
+}
+
+// WithWorkspace sets the Workspace field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Workspace field is set to the value of the last call.
+func (b *RepoReferenceApplyConfiguration) WithWorkspace(value string) *RepoReferenceApplyConfiguration {
+	b.Workspace = &value
 	return b
 }
