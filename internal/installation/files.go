@@ -13,17 +13,20 @@ import (
 )
 
 // WritePrivate atomically writes a file that only the current user can read. It creates the file's
-// directory if necessary. If the file already has the right permissions and content, WritePrivate
-// skips the write. The installation can therefore restart even on a full disk.
+// directory if necessary, and follows a symbolic link. If the file already has the right permissions and
+// content, WritePrivate skips the write. The installation can therefore restart even on a full disk.
 func WritePrivate(path string, content []byte) error {
-	if info, err := os.Lstat(path); err == nil && info.Mode() == 0o600 {
+	if info, err := os.Stat(path); err == nil && info.Mode() == 0o600 {
 		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {
 			return nil
 		}
 	}
-	err := os.MkdirAll(filepath.Dir(path), 0o700)
+	target, err := atomicfile.Target(path)
 	if err == nil {
-		err = atomicfile.Write(path, content, 0o600)
+		err = os.MkdirAll(filepath.Dir(path), 0o700)
+	}
+	if err == nil {
+		err = atomicfile.Write(target, content, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)

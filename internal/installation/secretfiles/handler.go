@@ -34,6 +34,7 @@ func (s *Store) Handler(a authorizer.UnconditionalAuthorizer) (http.Handler, err
 	for _, version := range []string{kind.Version, runtime.APIVersionInternal} {
 		scheme.AddKnownTypes(schema.GroupVersion{Version: version}, &corev1.Secret{}, &corev1.SecretList{})
 	}
+	scheme.AddTypeDefaultingFunc(&corev1.Secret{}, func(secret any) { complete(secret.(*corev1.Secret)) })
 	metav1.AddToGroupVersion(scheme, kind.GroupVersion())
 	group := &endpoints.APIGroupVersion{
 		Root: "/api", GroupVersion: kind.GroupVersion(), Authorizer: a,

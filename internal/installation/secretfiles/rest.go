@@ -38,7 +38,7 @@ func (secrets) GetSingularName() string { return "secret" }
 func (s secrets) Get(ctx context.Context, name string, _ *metav1.GetOptions) (runtime.Object, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.read(ctx, request.NamespaceValue(ctx), name)
+	return s.read(request.NamespaceValue(ctx), name)
 }
 
 func (s secrets) List(ctx context.Context, o *internalversion.ListOptions) (runtime.Object, error) {
@@ -50,7 +50,7 @@ func (s secrets) List(ctx context.Context, o *internalversion.ListOptions) (runt
 	}
 	list := &corev1.SecretList{}
 	for _, entry := range entries {
-		switch secret, err := s.read(ctx, request.NamespaceValue(ctx), entry.Name()); {
+		switch secret, err := s.read(request.NamespaceValue(ctx), entry.Name()); {
 		case entry.Type().IsRegular() || apierrors.IsNotFound(err):
 		case err != nil:
 			return nil, err
@@ -73,7 +73,7 @@ func (s secrets) create(ctx context.Context, secret *corev1.Secret, dryRun []str
 	if secret.Name == "" && secret.GenerateName != "" {
 		secret.Name = names.SimpleNameGenerator.GenerateName(secret.GenerateName)
 	}
-	switch other, err := s.read(ctx, "", secret.Name); {
+	switch other, err := s.read("", secret.Name); {
 	case err == nil && other.Namespace == secret.Namespace:
 		return nil, apierrors.NewAlreadyExists(resource, secret.Name)
 	case err == nil:
@@ -91,7 +91,7 @@ func (s secrets) Update(ctx context.Context, name string, info rest.UpdatedObjec
 ) (_ runtime.Object, created bool, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old, err := s.read(ctx, request.NamespaceValue(ctx), name)
+	old, err := s.read(request.NamespaceValue(ctx), name)
 	if created = mayCreate && apierrors.IsNotFound(err); created {
 		old = &corev1.Secret{}
 	} else if err != nil {
@@ -115,6 +115,7 @@ func (s secrets) Update(ctx context.Context, name string, info rest.UpdatedObjec
 
 func (s secrets) save(ctx context.Context, secret, old *corev1.Secret, dryRun []string) (runtime.Object, error) {
 	complete(secret)
+	secret.TypeMeta = metav1.TypeMeta{}
 	if errs := validate(secret, old); len(errs) > 0 {
 		return nil, apierrors.NewInvalid(kind.GroupKind(), secret.Name, errs)
 	}
@@ -124,13 +125,13 @@ func (s secrets) save(ctx context.Context, secret, old *corev1.Secret, dryRun []
 	if err := s.write(ctx, secret, old.Data); err != nil {
 		return nil, err
 	}
-	return s.read(ctx, "", secret.Name)
+	return s.read("", secret.Name)
 }
 
 func (s secrets) Delete(ctx context.Context, name string, _ rest.ValidateObjectFunc, o *metav1.DeleteOptions) (runtime.Object, bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	secret, err := s.read(ctx, request.NamespaceValue(ctx), name)
+	secret, err := s.read(request.NamespaceValue(ctx), name)
 	if err != nil {
 		return nil, false, err
 	}

@@ -32,7 +32,7 @@ import (
 
 // No Secret's name starts with a dot.
 const (
-	// objectsDir has each Secret that the API has written, without its data.
+	// objectsDir has each Secret that the API has written, with its keys but without their values.
 	objectsDir = ".objects"
 	// keptDir has the backup passwords that were deleted or overwritten.
 	keptDir = ".kept"
@@ -46,15 +46,28 @@ type Store struct {
 }
 
 // Secret implements requester.Secrets.
-func (s *Store) Secret(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (map[string][]byte, error) {
+func (s *Store) Secret(_ context.Context, _ string, ref v1alpha1.SecretReference) (map[string][]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return requester.DirectorySecrets(s.Dir).Secret(ctx, workspace, ref)
+	return s.data(ref.Name)
+}
+
+// data reads the files of a Secret.
+func (s *Store) data(name string) (map[string][]byte, error) {
+	return requester.DirectorySecrets(s.Dir).Read(name, func(key string) bool {
+		var written corev1.Secret
+		text, err := os.ReadFile(filepath.Join(s.Dir, objectsDir, name))
+		if err != nil || json.Unmarshal(text, &written) != nil {
+			return false
+		}
+		_, found := written.Data[key]
+		return found
+	})
 }
 
 // read returns a Secret of a namespace, or of any namespace if that is empty.
-func (s *Store) read(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
-	data, err := requester.DirectorySecrets(s.Dir).Secret(ctx, "", v1alpha1.SecretReference{Name: name})
+func (s *Store) read(namespace, name string) (*corev1.Secret, error) {
+	data, err := s.data(name)
 	if errors.Is(err, requester.ErrNoSecret) {
 		return nil, apierrors.NewNotFound(resource, name)
 	}
@@ -94,7 +107,10 @@ func (s *Store) write(ctx context.Context, secret *corev1.Secret, old map[string
 		return err
 	}
 	object := *secret
-	object.Data, object.ResourceVersion = nil, ""
+	object.Data, object.ResourceVersion = map[string][]byte{}, ""
+	for key := range secret.Data {
+		object.Data[key] = nil
+	}
 	text, err := json.Marshal(object)
 	if err != nil {
 		return err
@@ -138,7 +154,14 @@ func writeFiles(dir string, files map[string][]byte) error {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if err := atomicfile.Write(filepath.Join(dir, name), files[name], 0o600); err != nil {
+		path, err := atomicfile.Target(filepath.Join(dir, name))
+		if err != nil {
+			return err
+		}
+		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, files[name]) {
+			continue // The file may belong to another program, such as one that renews certificates.
+		}
+		if err := atomicfile.Write(path, files[name], 0o600); err != nil {
 			return err
 		}
 	}

@@ -2,18 +2,17 @@ package secretfiles
 
 import (
 	"cmp"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 )
 
-// complete sets the default type, and moves stringData to data.
+// complete sets the default type, and moves stringData to data. It runs while a request is decoded, so
+// that a client-side apply owns the keys of data, as on Kubernetes.
 func complete(secret *corev1.Secret) {
 	if secret.Data == nil {
 		secret.Data = map[string][]byte{}
@@ -21,7 +20,7 @@ func complete(secret *corev1.Secret) {
 	for key, value := range secret.StringData {
 		secret.Data[key] = []byte(value)
 	}
-	secret.TypeMeta, secret.StringData, secret.Type = metav1.TypeMeta{}, nil, cmp.Or(secret.Type, corev1.SecretTypeOpaque)
+	secret.StringData, secret.Type = nil, cmp.Or(secret.Type, corev1.SecretTypeOpaque)
 }
 
 // validate returns errors that contain no data. The argument old is empty for a new Secret.
@@ -32,8 +31,8 @@ func validate(secret, old *corev1.Secret) field.ErrorList {
 	}
 	data, size := field.NewPath("data"), 0
 	for key, value := range secret.Data {
-		if size += len(value); len(validation.IsConfigMapKey(key)) > 0 || strings.HasPrefix(key, ".") {
-			errs = append(errs, field.Invalid(data.Key(key), key, "use at most 253 letters, digits, '-', '_' and '.', and do not start with a dot"))
+		if size += len(value); len(validation.IsConfigMapKey(key)) > 0 {
+			errs = append(errs, field.Invalid(data.Key(key), key, "use at most 253 letters, digits, '-', '_' and '.', and do not start with two dots"))
 		}
 	}
 	if size > corev1.MaxSecretSize {

@@ -4,6 +4,7 @@ package atomicfile
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -52,4 +53,31 @@ func Sync(dir string) error {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
+}
+
+// maxLinks is Linux's limit for the symbolic links in a path.
+const maxLinks = 40
+
+// Target returns the file to which a path leads, even if that file does not exist yet. Write replaces a symbolic
+// link, so call this function first if a user has chosen the path.
+func Target(path string) (string, error) {
+	// The kernel refuses a loop, and a link that another user has left in a directory such as /tmp.
+	if _, err := os.Stat(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	for range maxLinks {
+		target, err := os.Readlink(path)
+		if err != nil {
+			break
+		}
+		if !filepath.IsAbs(target) {
+			dir, err := filepath.EvalSymlinks(filepath.Dir(path))
+			if err != nil {
+				return "", err
+			}
+			target = filepath.Join(dir, target)
+		}
+		path = target
+	}
+	return path, nil
 }
