@@ -7,11 +7,15 @@ const (
 	CapabilityExclude = "exclude"
 	CapabilityPorts   = "ports"
 	CapabilityUpdate  = "update"
+	// CapabilityShutdown is the option Shutdown of a backup.
+	CapabilityShutdown = "shutdown"
+	// CapabilityDotKeys means that the agent accepts keys of a Secret that start with a dot.
+	CapabilityDotKeys = "dot-keys"
 )
 
 // Capabilities returns the capabilities of this release.
 func Capabilities() []string {
-	return []string{CapabilityPrepare, CapabilityExclude, CapabilityPorts, CapabilityUpdate}
+	return []string{CapabilityPrepare, CapabilityExclude, CapabilityPorts, CapabilityUpdate, CapabilityShutdown, CapabilityDotKeys}
 }
 
 // PreparationState is the progress of the script that runs before a guest receives its data.

@@ -10,6 +10,9 @@ import "time"
 // Path is the PATH of everything that the agent starts.
 const Path = BinDir + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
+// ShutdownTimeout is how long the programs of a guest that ends may take to save their data and exit.
+const ShutdownTimeout = 30 * time.Second
+
 // Phase is the progress of a guest's user data.
 type Phase string
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -16,8 +17,36 @@ type Settings struct {
 	Keys     Keys   `json:"keys"`
 	// SecretsDigest is the result of [DigestSecrets] for the guest's Secrets.
 	SecretsDigest string `json:"secretsDigest"`
+	// DotKeys is true if the agent accepts keys of a Secret that start with a dot.
+	DotKeys bool `json:"dotKeys,omitempty"`
+	// SecretHook is empty unless SecretHookPath has yet to succeed for the last change of the Secrets.
+	SecretHook HookState `json:"secretHook,omitempty"`
 	// Failures lists the connections of the guest's table that do not work.
 	Failures []Failure `json:"failures,omitempty"`
+}
+
+// SecretHookPath is the program that runs after a guest's Secrets have changed, if it exists.
+const SecretHookPath = "/etc/infra/secret-changed"
+
+// HookState is the progress of a hook.
+type HookState string
+
+// These are the states of a hook that has not succeeded yet. A hook stays HookFailed while it is retried.
+const (
+	HookDue    HookState = "Due"
+	HookFailed HookState = "Failed"
+)
+
+// WithoutDotKeys returns the Secrets that an agent without CapabilityDotKeys accepts, and the other keys.
+func WithoutDotKeys(secrets map[string][]byte) (accepted map[string][]byte, omitted []string) {
+	accepted = maps.Clone(secrets)
+	for _, key := range slices.Sorted(maps.Keys(secrets)) {
+		if strings.HasPrefix(key, ".") {
+			delete(accepted, key)
+			omitted = append(omitted, key)
+		}
+	}
+	return accepted, omitted
 }
 
 // Update replaces those settings that are not nil.

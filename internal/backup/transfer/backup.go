@@ -43,6 +43,9 @@ type BackupOptions struct {
 	// itself and sends the rest. The guest can remain fenced after an error. A guest that is already
 	// fenced skips its hook.
 	Fence bool
+	// Shutdown gives the programs of a guest that will not continue 30 seconds to exit before the fence, so
+	// that they save what they keep in memory. An agent that predates this option ignores it.
+	Shutdown bool
 	// Progress is optional. It counts the bytes of the changed files.
 	Progress Progress
 }
@@ -91,7 +94,7 @@ func (s *Session) Backup(ctx context.Context, store Store, o BackupOptions) (Bac
 	blobs := limits.entries + limits.size/format.ChunkSize
 	r := &receiver{session: s, store: store, bytes: maxVersions * (limits.size + limits.metadata), blobs: maxVersions * blobs, offers: maxScans * blobs}
 	request := wire.Request{
-		Operation: wire.Backup, Paths: o.Paths, Exclude: o.Exclude, MaxSize: limits.size, MaxPause: o.MaxPause, Fence: o.Fence,
+		Operation: wire.Backup, Paths: o.Paths, Exclude: o.Exclude, MaxSize: limits.size, MaxPause: o.MaxPause, Fence: o.Fence, Shutdown: o.Shutdown,
 		Required: slices.DeleteFunc(slices.Clone(o.Required), func(p string) bool { return !slices.Contains(o.Paths, p) }),
 	}
 	var pause time.Duration

@@ -139,7 +139,8 @@ func (p *pass) takeFinalBackup(ctx context.Context) (err error) {
 		return fmt.Errorf("%w: %w", errInconsistent, &problem{v1alpha1.ReasonInconsistent, result.Inconsistent})
 	}
 	p.data().FinalBackup, p.data().FenceID, p.memory.fenceCheckedAt = s.ID.String(), result.FenceID, p.Clock.Now()
-	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonFenced, fmt.Sprintf("the guest's processes are stopped, and backup %.8s has its last state", s.ID.String()))
+	message := fmt.Sprintf("the guest's processes are stopped, and backup %.8s has its last state; %s", s.ID.String(), result.Warning)
+	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonFenced, strings.TrimSuffix(message, "; "))
 	return nil
 }
 

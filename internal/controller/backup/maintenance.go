@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -24,6 +26,20 @@ func (p *pass) scheduleMaintenance(err error) {
 	newDamage := err == nil && m.damage == "" && p.repo.NeedsCheck()
 	if m.noSpace || newDamage {
 		m.maintenanceOwed, m.maintainedAt = true, time.Time{}
+	}
+}
+
+// shareDamage makes the guests that own a repository check it, if another guest's restore has met damage.
+func (p *pass) shareDamage(err error) {
+	if p.task != taskRestore || p.memory.failures > 0 || explain(p.c, err, "").reason != v1alpha1.ReasonRepositoryDamaged {
+		return
+	}
+	source, _ := v1alpha1.ParseFrom(p.newFrom()) // The server has validated the value.
+	for _, other := range p.API.Sharing(p.key.Workspace, cmp.Or(source.Repository, p.c.Spec.Backup.Repository)) {
+		k := Key{Workspace: p.key.Workspace, Name: other.Name}
+		if p.suspected.Store(k, true); p.Enqueue != nil && k != p.key {
+			p.Enqueue(k)
+		}
 	}
 }
 
@@ -78,6 +94,10 @@ func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
 	source, _ := v1alpha1.ParseFrom(p.newFrom()) // The server has validated the value.
 	if pending, err := p.snapshots.Find(source.ID); err == nil {
 		policy.Keep = append(policy.Keep, pending.ID)
+	}
+	if full := compute.LastFullBackup(p.data().Backups, p.c.Spec.Data, p.Clock.Now()); full != nil {
+		s, _ := p.snapshots.Find(full.ID) // The status was derived from this list.
+		policy.Keep = append(policy.Keep, s.ID)
 	}
 	if err = p.repo.Prune(ctx, policy); err == nil {
 		err = p.list(ctx)

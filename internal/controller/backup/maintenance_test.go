@@ -9,6 +9,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -62,4 +63,35 @@ func TestEmptyFileIsNoticedByTheNextBackup(t *testing.T) {
 	require.NoError(t, w.files.Save(t.Context(), key, nil))
 	w.wait(time.Hour)
 	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged, "keys/0000")
+}
+
+// Only the restore of a move reads the damaged file, and the move is then aborted.
+func TestDamageThatARestoreFindsStaysAProblem(t *testing.T) {
+	w := newWorld(t)
+	w.serve("a", noise(1, 20<<10))
+	for name, content := range w.files.Files() {
+		if strings.Contains(name, "/data/") && len(content) > 10<<10 {
+			content[100]++
+			require.NoError(t, w.files.Save(t.Context(), name, content))
+		}
+	}
+	backups := len(w.data("a").Backups)
+	w.rent("b", role(v1alpha1.DataStandby))
+	w.settle()
+	w.change("b", end)
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
+	w.equal("backups", len(w.data("a").Backups), backups+1)
+	w.equal("the newest backup is intact", w.newest() == "1:"+noise(1, 20<<10), true)
+}
+
+// The full backup is neither the last one of its day nor the only one with data.
+func TestLastFullBackupIsKept(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", noise(1, 2<<20))
+	full := w.data("a").Backups[0]
+	a.Files[dataPath] = "little"
+	for range 72 {
+		w.wait(time.Hour)
+	}
+	w.equal("the last full backup", compute.LastFullBackup(w.data("a").Backups, w.get("a").Spec.Data, w.clock.Now()).ID, full.ID)
 }

@@ -25,6 +25,7 @@ type Reconciler struct {
 	running   running
 	downloads repository.Cache
 	memories  sync.Map // Key → *memory, which only the key's reconcile uses
+	suspected sync.Map // Key → true, until the contract has learned that its repository is damaged
 }
 
 // NewReconciler returns a Reconciler that uses env.
@@ -55,6 +56,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	stored, err := r.API.Contract(ctx, k)
 	if framework.IsGone(err) || err == nil && !compute.DeclaresData(stored) && stored.Status.Data == nil {
 		r.memories.Delete(k)
+		r.suspected.Delete(k)
 		return time.Time{}, nil
 	}
 	if err != nil {
@@ -95,6 +97,9 @@ func (r *Reconciler) recall(k Key, c *v1alpha1.ComputeContract) *memory {
 	if m == nil || m.inputs.uid != c.UID {
 		m = &memory{maintenanceOwed: compute.Reason(c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged}
 		r.memories.Store(k, m)
+	}
+	if _, suspected := r.suspected.LoadAndDelete(k); suspected && m.damage == "" {
+		m.maintenanceOwed, m.maintainedAt = true, time.Time{}
 	}
 	in, status := inputsOf(c), compute.Data(c)
 	status.Progress, m.status.Progress = nil, nil
@@ -187,6 +192,7 @@ func (p *pass) conclude(ctx context.Context, err error) {
 		return
 	}
 	klog.FromContext(ctx).V(1).Info("Backup task failed", "err", clip(err.Error()))
+	p.shareDamage(err)
 	if p.task != taskMaintain {
 		p.memory.failures++
 		p.memory.failedAt, p.memory.delay = p.Clock.Now(), backoff(p.task, err, p.memory.failures, p.c.Spec.Data.Every())

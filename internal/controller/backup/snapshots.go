@@ -116,6 +116,7 @@ func listed(snapshots repository.Snapshots) []v1alpha1.Backup {
 	}
 	every := func(int) bool { return true }
 	choose(listedRecent, every)
+	choose(1, func(i int) bool { return compute.Shrank(snapshots[i].Size, snapshots[0].Size) })
 	choose(listedManual, func(i int) bool {
 		return snapshots[i].Kind == repository.Manual || snapshots[i].Kind == repository.Final
 	})

@@ -41,7 +41,7 @@ func mayHaveTable(c *v1alpha1.ComputeContract, d *lifecycle.Deployment) bool {
 }
 
 // tableFor returns nil if the guest has never had connections. The deployment may be nil.
-func (r *reconciler) tableFor(c *v1alpha1.ComputeContract, d *lifecycle.Deployment) item {
+func (r *Reconciler) tableFor(c *v1alpha1.ComputeContract, d *lifecycle.Deployment) item {
 	if d == nil {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (r *reconciler) tableFor(c *v1alpha1.ComputeContract, d *lifecycle.Deployme
 		return nil
 	}
 	t.Resume = !compute.MayBeFenced(c) && compute.Role(c) != v1alpha1.DataFenced
-	guests := r.guests(d)
+	guests := r.Guests(d)
 	for _, connection := range d.Spec.Connections {
 		switch {
 		case !t.approved:

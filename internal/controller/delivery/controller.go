@@ -58,7 +58,7 @@ type Controller struct {
 	factories                    []framework.InformerFactory
 	infras, ephemeral, contracts cache.SharedIndexInformer
 	runner                       *framework.Runner[key]
-	reconciler                   *reconciler
+	reconciler                   *Reconciler
 }
 
 // New returns a Controller. It does not contact the server.
@@ -79,7 +79,7 @@ func New(config Config) (*Controller, error) {
 		contracts: contracts.Socialweb().V1alpha1().ComputeContracts().Informer(),
 		runner:    framework.NewRunner[key]("infra_delivery", workers, clock.RealClock{}),
 	}
-	c.reconciler = &reconciler{environment: c, secrets: config.Secrets, bidders: config.Bidders, clock: clock.RealClock{}}
+	c.reconciler = NewReconciler(c, config.Secrets, config.Bidders, clock.RealClock{})
 	return c, c.contracts.AddIndexers(cache.Indexers{indexOwner: func(o any) ([]string, error) {
 		cc := o.(*v1alpha1.ComputeContract)
 		if owner := lifecycle.OwnerOf(cc); owner != nil {
@@ -113,7 +113,7 @@ func (c *Controller) Run(ctx context.Context) error {
 			framework.OnChange(c.ephemeral, c.deploymentChanged),
 			framework.OnChange(c.contracts, c.contractChanged),
 		},
-		Reconcile: c.reconciler.reconcile,
+		Reconcile: c.reconciler.Reconcile,
 	})
 }
 
@@ -133,13 +133,13 @@ func (c *Controller) contractChanged(old, current any) {
 	}
 	cc := cmp.Or(is, was)
 	c.runner.Queue.Add(key(cache.MetaObjectToName(cc)))
-	if d := c.deployment(cc); d != nil && len(d.Spec.Connections) > 0 {
+	if d := c.Deployment(cc); d != nil && len(d.Spec.Connections) > 0 {
 		c.enqueueGuests(d)
 	}
 }
 
 func (c *Controller) enqueueGuests(d *lifecycle.Deployment) {
-	for _, o := range c.guests(d) {
+	for _, o := range c.Guests(d) {
 		c.runner.Queue.Add(key(cache.MetaObjectToName(o.(metav1.Object))))
 	}
 }
@@ -154,11 +154,13 @@ func asDeployment(o any) *lifecycle.Deployment {
 	return nil
 }
 
-func (c *Controller) contract(k key) *v1alpha1.ComputeContract {
+// Contract implements Environment.
+func (c *Controller) Contract(k key) *v1alpha1.ComputeContract {
 	return framework.Get[*v1alpha1.ComputeContract](c.contracts, cache.ObjectName(k).String())
 }
 
-func (c *Controller) deployment(cc *v1alpha1.ComputeContract) *lifecycle.Deployment {
+// Deployment implements Environment.
+func (c *Controller) Deployment(cc *v1alpha1.ComputeContract) *lifecycle.Deployment {
 	owner := lifecycle.OwnerOf(cc)
 	if owner == nil {
 		return nil
@@ -171,15 +173,18 @@ func (c *Controller) deployment(cc *v1alpha1.ComputeContract) *lifecycle.Deploym
 	return nil
 }
 
-func (c *Controller) guests(d *lifecycle.Deployment) []any {
+// Guests implements Environment.
+func (c *Controller) Guests(d *lifecycle.Deployment) []any {
 	found, _ := c.contracts.GetIndexer().ByIndex(indexOwner, d.Namespace+"/"+string(d.UID)) // the index exists
 	return found
 }
 
-func (c *Controller) updateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
+// UpdateStatus implements Environment.
+func (c *Controller) UpdateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
 	return c.login.Contracts.UpdateContractStatus(ctx, cc, fieldManager)
 }
 
-func (c *Controller) dial(ctx context.Context, cc *v1alpha1.ComputeContract) (agent, error) {
+// Dial implements Environment.
+func (c *Controller) Dial(ctx context.Context, cc *v1alpha1.ComputeContract) (Agent, error) {
 	return c.login.Dial(ctx, cc)
 }

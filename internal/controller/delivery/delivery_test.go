@@ -4,8 +4,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
@@ -150,4 +152,25 @@ func TestGuestFromAnEditedRecordGetsNoConnection(t *testing.T) {
 	other.Status.Winner = friend
 	w.settle()
 	require.Len(t, w.db.table.Grants, 2)
+}
+
+func TestDotKeysAndTheHook(t *testing.T) {
+	w := newWorld(t)
+	ref := v1alpha1.SecretReference{Name: "db"}
+	w.d.Spec.Secrets, w.db.Spec.SecretsRef = []v1alpha1.ContractSecret{{Contract: "db", SecretRef: ref, Recipient: w.d.Spec.Contracts[1].Recipient()}}, &ref
+	condition := func() metav1.Condition {
+		w.settle()
+		return ptr.Deref(meta.FindStatusCondition(w.db.Status.Conditions, v1alpha1.ConditionSecretCurrent), metav1.Condition{})
+	}
+	w.withDotKey, w.password = true, "second"
+	require.Contains(t, condition().Message, "the guest lacks .env")
+	require.Equal(t, map[string][]byte{"password": []byte("second")}, w.db.files)
+
+	w.db.dotKeys, w.db.hook = true, guest.HookDue
+	require.Empty(t, condition())
+	require.Contains(t, w.db.files, ".env")
+	w.db.hook = guest.HookFailed
+	require.Contains(t, condition().Message, "/etc/infra/secret-changed has failed")
+	w.db.hook = ""
+	require.Empty(t, condition())
 }

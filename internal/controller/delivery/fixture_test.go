@@ -27,9 +27,11 @@ type world struct {
 	web, db  *machine
 	machines map[string]*machine
 	// password is the content of every Secret. If it is empty, no Secret exists.
-	password   string
+	password string
+	// withDotKey adds the key .env to every Secret.
+	withDotKey bool
 	clock      *clocktesting.FakeClock
-	reconciler *reconciler
+	reconciler *Reconciler
 }
 
 // machine is a guest and its ComputeContract.
@@ -39,6 +41,8 @@ type machine struct {
 	files     map[string][]byte
 	table     guest.Table
 	failures  []guest.Failure
+	hook      guest.HookState
+	dotKeys   bool
 	old, down bool
 	logins    int
 }
@@ -66,7 +70,7 @@ func (w *world) add(contract int, name string, entries *[]v1alpha1.ContractReque
 }
 
 func (w *world) restart() {
-	w.reconciler = &reconciler{environment: w, secrets: w, clock: w.clock, bidders: func() []string { return []string{friend, "*"} }}
+	w.reconciler = &Reconciler{Environment: w, secrets: w, clock: w.clock, bidders: func() []string { return []string{friend, "*"} }}
 }
 
 // settle lets a poll interval pass. The first round of reconciles stores conditions, and the second delivers.
@@ -74,28 +78,28 @@ func (w *world) settle() {
 	w.clock.Step(pollInterval)
 	for range 2 {
 		for name := range w.machines {
-			_, err := w.reconciler.reconcile(w.t.Context(), key{Name: name})
+			_, err := w.reconciler.Reconcile(w.t.Context(), key{Name: name})
 			require.NoError(w.t, err)
 		}
 	}
 }
 
-func (w *world) contract(k key) *v1alpha1.ComputeContract                   { return w.machines[k.Name].ComputeContract }
-func (w *world) deployment(*v1alpha1.ComputeContract) *lifecycle.Deployment { return w.d }
+func (w *world) Contract(k key) *v1alpha1.ComputeContract                   { return w.machines[k.Name].ComputeContract }
+func (w *world) Deployment(*v1alpha1.ComputeContract) *lifecycle.Deployment { return w.d }
 
-func (w *world) guests(*lifecycle.Deployment) (all []any) {
+func (w *world) Guests(*lifecycle.Deployment) (all []any) {
 	for _, m := range w.machines {
 		all = append(all, m.ComputeContract)
 	}
 	return all
 }
 
-func (w *world) updateStatus(_ context.Context, c *v1alpha1.ComputeContract) error {
+func (w *world) UpdateStatus(_ context.Context, c *v1alpha1.ComputeContract) error {
 	w.machines[c.Name].Status = c.Status
 	return nil
 }
 
-func (w *world) dial(_ context.Context, c *v1alpha1.ComputeContract) (agent, error) {
+func (w *world) Dial(_ context.Context, c *v1alpha1.ComputeContract) (Agent, error) {
 	m := w.machines[c.Name]
 	if m.logins++; m.down {
 		return nil, client.ErrUnreachable
@@ -107,7 +111,11 @@ func (w *world) Secret(context.Context, string, v1alpha1.SecretReference) (map[s
 	if w.password == "" {
 		return nil, errors.New("there is no such Secret")
 	}
-	return map[string][]byte{"password": []byte(w.password)}, nil
+	files := map[string][]byte{"password": []byte(w.password)}
+	if w.withDotKey {
+		files[".env"] = []byte("A=1")
+	}
+	return files, nil
 }
 
 func (m *machine) reason(condition string) string {
@@ -116,7 +124,7 @@ func (m *machine) reason(condition string) string {
 func (m *machine) Close() error { return nil }
 
 func (m *machine) Settings(context.Context) (guest.Settings, error) {
-	s := guest.Settings{Keys: m.keys, SecretsDigest: guest.DigestSecrets(m.files), Failures: m.failures}
+	s := guest.Settings{Keys: m.keys, SecretsDigest: guest.DigestSecrets(m.files), Failures: m.failures, SecretHook: m.hook, DotKeys: m.dotKeys}
 	if !m.old {
 		s.Revision = "1"
 	}

@@ -28,14 +28,15 @@ const (
 	deliveryTimeout = 2 * time.Minute
 )
 
-type environment interface {
-	// contract and deployment read from a cache, and return nil if the object is absent.
-	contract(k key) *v1alpha1.ComputeContract
-	deployment(c *v1alpha1.ComputeContract) *lifecycle.Deployment
-	// guests returns the deployment's ComputeContracts.
-	guests(d *lifecycle.Deployment) []any
-	updateStatus(ctx context.Context, c *v1alpha1.ComputeContract) error
-	dial(ctx context.Context, c *v1alpha1.ComputeContract) (agent, error)
+// Environment gives a Reconciler access to the API server and the guests.
+type Environment interface {
+	// Contract and Deployment read from a cache, and return nil if the object is absent.
+	Contract(k key) *v1alpha1.ComputeContract
+	Deployment(c *v1alpha1.ComputeContract) *lifecycle.Deployment
+	// Guests returns the deployment's ComputeContracts.
+	Guests(d *lifecycle.Deployment) []any
+	UpdateStatus(ctx context.Context, c *v1alpha1.ComputeContract) error
+	Dial(ctx context.Context, c *v1alpha1.ComputeContract) (Agent, error)
 }
 
 // An item is something that a guest should have. It is delivered again whenever its value changes.
@@ -63,8 +64,9 @@ var kinds = []struct{ condition, noun string }{
 	{v1alpha1.ConditionSecretCurrent, "Secret"},
 }
 
-type reconciler struct {
-	environment
+// Reconciler delivers the items of ComputeContracts. It may reconcile different keys concurrently.
+type Reconciler struct {
+	Environment
 	secrets  Secrets
 	bidders  func() []string
 	clock    clock.PassiveClock
@@ -87,13 +89,19 @@ type attempt struct {
 	delay   time.Duration
 }
 
-func (r *reconciler) reconcile(ctx context.Context, k key) (requeueAt time.Time, err error) {
-	c := r.contract(k)
+// NewReconciler returns a Reconciler. Config describes the arguments secrets and bidders.
+func NewReconciler(env Environment, secrets Secrets, bidders func() []string, clk clock.PassiveClock) *Reconciler {
+	return &Reconciler{Environment: env, secrets: secrets, bidders: bidders, clock: clk}
+}
+
+// Reconcile returns the time of the next reconcile, or zero.
+func (r *Reconciler) Reconcile(ctx context.Context, k key) (requeueAt time.Time, err error) {
+	c := r.Contract(k)
 	if c == nil || !compute.HasGuest(c) {
 		r.memories.Delete(k)
 		return time.Time{}, nil
 	}
-	d := r.deployment(c)
+	d := r.Deployment(c)
 	if d == nil && lifecycle.OwnerOf(c) != nil {
 		return time.Time{}, nil // The deployment's event enqueues the contract.
 	}
@@ -108,7 +116,7 @@ func (r *reconciler) reconcile(ctx context.Context, k key) (requeueAt time.Time,
 	}
 	items[v1alpha1.ConditionSecretCurrent] = r.secretFor(ctx, m, c, d)
 
-	s := &session{dial: func(ctx context.Context) (agent, error) { return r.dial(ctx, c) }}
+	s := &session{dial: func(ctx context.Context) (Agent, error) { return r.Dial(ctx, c) }}
 	defer s.close()
 	var due []time.Time
 	for _, kind := range kinds {
@@ -129,7 +137,7 @@ func (r *reconciler) reconcile(ctx context.Context, k key) (requeueAt time.Time,
 	return requeueAt, r.save(ctx, c, conditions)
 }
 
-func (r *reconciler) memoryOf(k key, c *v1alpha1.ComputeContract) *memory {
+func (r *Reconciler) memoryOf(k key, c *v1alpha1.ComputeContract) *memory {
 	if m, ok := r.memories.Load(k); ok && m.(*memory).uid == c.UID {
 		return m.(*memory)
 	}
@@ -140,7 +148,7 @@ func (r *reconciler) memoryOf(k key, c *v1alpha1.ComputeContract) *memory {
 
 // announce returns the contract's conditions, with those that must be stored before a delivery. They show a
 // later controller that the guest may have keys or grants to revoke.
-func (r *reconciler) announce(c *v1alpha1.ComputeContract, d *lifecycle.Deployment, items map[string]item) []metav1.Condition {
+func (r *Reconciler) announce(c *v1alpha1.ComputeContract, d *lifecycle.Deployment, items map[string]item) []metav1.Condition {
 	conditions := slices.Clone(c.Status.Conditions)
 	if d != nil && !approved(c) && d.MayConnect(c, r.bidders()) {
 		report(&conditions, v1alpha1.ConditionConnectionsApproved, outcome{reason: v1alpha1.ReasonApproved})
@@ -154,7 +162,7 @@ func (r *reconciler) announce(c *v1alpha1.ComputeContract, d *lifecycle.Deployme
 }
 
 // attempt delivers an item, unless the last attempt still applies.
-func (r *reconciler) attempt(ctx context.Context, c *v1alpha1.ComputeContract, s *session, wanted item, last attempt, noun string) attempt {
+func (r *Reconciler) attempt(ctx context.Context, c *v1alpha1.ComputeContract, s *session, wanted item, last attempt, noun string) attempt {
 	same, now := reflect.DeepEqual(last.item, wanted), r.clock.Now()
 	failed := outcome{reason: v1alpha1.ReasonNotDelivered, message: "the guest has not confirmed that it has the current " + noun}
 	switch {
@@ -206,11 +214,11 @@ func report(conditions *[]metav1.Condition, kind string, o outcome) {
 	}
 }
 
-func (r *reconciler) save(ctx context.Context, c *v1alpha1.ComputeContract, conditions []metav1.Condition) error {
+func (r *Reconciler) save(ctx context.Context, c *v1alpha1.ComputeContract, conditions []metav1.Condition) error {
 	if slices.Equal(c.Status.Conditions, conditions) {
 		return nil
 	}
 	next := c.DeepCopy()
 	next.Status.Conditions = conditions
-	return framework.IgnoreGone(r.updateStatus(ctx, next))
+	return framework.IgnoreGone(r.UpdateStatus(ctx, next))
 }

@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"maps"
+	"strings"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
@@ -32,7 +33,7 @@ type secretRead struct {
 }
 
 // secretFor returns nil if the guest keeps its files. The deployment may be nil.
-func (r *reconciler) secretFor(ctx context.Context, m *memory, c *v1alpha1.ComputeContract, d *lifecycle.Deployment) item {
+func (r *Reconciler) secretFor(ctx context.Context, m *memory, c *v1alpha1.ComputeContract, d *lifecycle.Deployment) item {
 	// A guest that has lost its owner reference has no deployment that still binds the Secret.
 	ref, allowed := c.Spec.SecretsRef, c.Labels[v1alpha1.LabelContract] == ""
 	if d != nil {
@@ -64,15 +65,30 @@ func (x secret) deliver(ctx context.Context, s *session) (outcome, error) {
 	if x.failure != "" {
 		return outcome{reason: v1alpha1.ReasonSecretMissing, message: "the guest keeps its files: " + x.failure}, nil
 	}
-	switch settings, err := s.settings(ctx); {
-	case err != nil:
+	settings, err := s.settings(ctx)
+	if err != nil {
 		return outcome{}, err
-	case settings.SecretsDigest == guest.DigestSecrets(x.files):
-		return delivered, nil
-	case !x.allowed:
-		return outcome{reason: v1alpha1.ReasonNotApproved, message: "the guest's files differ from its Secret, but " + unapprovedGuest}, nil
-	default:
-		_, err = s.agent.Update(ctx, guest.Update{Revision: settings.Revision, Secrets: x.files})
-		return delivered, err
 	}
+	files, omitted := x.files, []string(nil)
+	if !settings.DotKeys {
+		files, omitted = guest.WithoutDotKeys(files)
+	}
+	if settings.SecretsDigest != guest.DigestSecrets(files) {
+		if !x.allowed {
+			return outcome{reason: v1alpha1.ReasonNotApproved, message: "the guest's files differ from its Secret, but " + unapprovedGuest}, nil
+		}
+		if settings, err = s.agent.Update(ctx, guest.Update{Revision: settings.Revision, Secrets: files}); err != nil {
+			return outcome{}, err
+		}
+	}
+	switch {
+	case len(omitted) > 0:
+		keys := printable.Truncate(printable.Line(strings.Join(omitted, ", ")), 512)
+		return outcome{reason: v1alpha1.ReasonAgentTooOld, message: "the guest's agent is too old for keys that start with a dot, so the guest lacks " + keys, volatile: true}, nil
+	case settings.SecretHook == guest.HookDue:
+		return outcome{reason: v1alpha1.ReasonDeliveryPending, volatile: true}, nil
+	case settings.SecretHook != "":
+		return outcome{reason: v1alpha1.ReasonSecretHookFailed, message: "the guest has the current Secret, but " + guest.SecretHookPath + " has failed or timed out", volatile: true}, nil
+	}
+	return delivered, nil
 }

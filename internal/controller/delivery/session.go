@@ -9,8 +9,8 @@ import (
 
 const loginTimeout = 20 * time.Second
 
-// agent is a connection to a guest. Package guest/client documents its methods.
-type agent interface {
+// Agent is a connection to a guest. Package guest/client documents its methods.
+type Agent interface {
 	Settings(ctx context.Context) (guest.Settings, error)
 	Update(ctx context.Context, u guest.Update) (guest.Settings, error)
 	Close() error
@@ -18,8 +18,8 @@ type agent interface {
 
 // session is the login that the items of one reconcile share. It logs in at the first use.
 type session struct {
-	dial  func(context.Context) (agent, error)
-	agent agent
+	dial  func(context.Context) (Agent, error)
+	agent Agent
 	err   error
 }
 

@@ -80,6 +80,9 @@ type Agent struct {
 	redacted    *redact.Writer // masks the Secrets in output
 	revision    string         // see guest.Settings
 	removedKeys []string       // see removeCopiedKeys
+
+	secretChanges  int  // counts the changes that have made the Secrets' hook due
+	watchesSecrets bool // see watchSecretAccess
 }
 
 // ShutdownKind is how a guest ended.
@@ -121,10 +124,14 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	defer commands.Close() //nolint:errcheck // closing only removes a socket in /run
 	a.revision = rand.Text()
 	a.peers = peer.Start(background, peer.Config{HostKey: key, File: filepath.Join(a.State, "connections.json"), Hosts: "/etc/hosts"})
+	if a.System {
+		a.exemptFromNeedrestart()
+	}
 	if err := a.resume(background); err != nil {
 		return Stopped, err
 	}
 	go control.Serve(background, commands, a.handle)
+	go a.runSecretHooks(background)
 
 	listener, err := net.Listen("tcp", a.Listen) //nolint:noctx // does not block
 	if err != nil {

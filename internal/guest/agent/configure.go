@@ -104,9 +104,10 @@ func (a *Agent) begin(ctx context.Context, i *instance) error {
 	if err != nil {
 		return err
 	}
-	if err := writeSecrets(i.configuration.Secrets); err != nil {
+	if err := writeSecrets(i.configuration.Secrets, i.SecretAccess, func() {}); err != nil {
 		return err
 	}
+	a.watchSecretAccess()
 	restarted, err := i.restarted()
 	if err != nil { // a guest with a full disk must still accept logins
 		a.log.Error(err, "Failed to record the start")

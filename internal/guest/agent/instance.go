@@ -38,6 +38,10 @@ type record struct {
 	// Start is the result of startID when the agent last used the instance. It identifies one start
 	// of the guest.
 	Start string `json:"start,omitempty"`
+	// SecretAccess has the owners and modes of the Secrets' files.
+	SecretAccess secretAccess `json:"secretAccess,omitempty"`
+	// SecretHook is the state of the hook that follows a change of the Secrets.
+	SecretHook guest.HookState `json:"secretHook,omitempty"`
 }
 
 // The versions of a record.

@@ -23,7 +23,7 @@ func StartPrepared(ctx context.Context, processes *process.Table, state string, 
 	}
 	if prepare.Pending() {
 		if _, err := os.Stat(guest.SecretsDir); err != nil { // the units of an earlier call may be reading them
-			if err := writeSecrets(c.Secrets); err != nil {
+			if err := writeSecrets(c.Secrets, nil, func() {}); err != nil {
 				return err
 			}
 		}

@@ -18,11 +18,12 @@ import (
 
 // These timeouts limit each step of a shutdown.
 const (
-	finishTime     = 5 * time.Second  // for user data that requested the shutdown to finish
-	fetchTime      = 30 * time.Second // for the requester to fetch the result
-	callerTime     = 3 * time.Second  // for the commands that requested the shutdown to exit
-	termTime       = 5 * time.Second  // for processes to exit after a signal
-	exitStatusTime = time.Second      // for SSH sessions to report their exit status
+	finishTime     = 5 * time.Second                  // for user data that requested the shutdown to finish
+	fetchTime      = 30 * time.Second                 // for the requester to fetch the result
+	callerTime     = 3 * time.Second                  // for the commands that requested the shutdown to exit
+	termTime       = guest.ShutdownTimeout - killTime // for processes to exit after SIGTERM
+	killTime       = 5 * time.Second                  // for processes to exit after SIGKILL
+	exitStatusTime = time.Second                      // for SSH sessions to report their exit status
 )
 
 // errPowerOff and errReboot are the causes with which a shutdown cancels the user data.
@@ -117,6 +118,7 @@ func (a *Agent) shutDown(ctx context.Context, how ShutdownKind) error {
 			return a.instance == nil || a.instance.Fetched || a.instance.configuration.UserData == ""
 		})
 	}
+	a.recordSecretAccess()
 	a.mu.Lock()
 	last, result := a.callers, guest.End{Reason: guest.ReasonPowerOff}
 	if a.instance != nil {
@@ -164,14 +166,17 @@ func (a *Agent) await(ctx context.Context, timeout time.Duration, ok func() bool
 	}
 }
 
-// endProcesses terminates all other processes in the guest. It also sends SIGHUP, because
-// interactive shells ignore SIGTERM.
+// endProcesses terminates all other processes in the guest. Those of a fenced guest must not run again,
+// so they end together with the guest.
 func (a *Agent) endProcesses() {
+	if freeze.Fenced() {
+		return
+	}
 	_ = a.processes.SignalAll(syscall.SIGTERM) // fails if no process is left
-	_ = a.processes.SignalAll(syscall.SIGHUP)
+	_ = freeze.HangUpTerminals()               // SIGKILL follows
 	if !a.awaitNoChildren(termTime) {
 		_ = a.processes.SignalAll(syscall.SIGKILL)
-		a.awaitNoChildren(termTime)
+		a.awaitNoChildren(killTime)
 	}
 }
 

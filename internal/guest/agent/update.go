@@ -43,7 +43,10 @@ func (a *Agent) update(u *guest.Update) (guest.Settings, error) {
 		}
 	}
 	s, err := StoredSettings(a.State)
-	s.Revision, s.Failures = a.revision, a.peers.Failures()
+	s.Revision, s.Failures, s.DotKeys = a.revision, a.peers.Failures(), true
+	if a.instance != nil {
+		s.SecretHook = a.instance.SecretHook
+	}
 	return s, err
 }
 
@@ -91,9 +94,10 @@ func (a *Agent) updateSecrets(secrets map[string][]byte) error {
 		return err
 	}
 	a.redacted.Add(secrets)
-	if err := writeSecrets(secrets); err != nil {
+	if err := writeSecrets(secrets, a.instance.SecretAccess.current(secrets), a.oweSecretHook); err != nil {
 		return err
 	}
+	a.watchSecretAccess()
 	a.instance.configuration.Secrets = secrets
 	return a.instance.saveConfiguration()
 }

@@ -1,6 +1,8 @@
 package agent_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 func TestUpdateOfKeysAndSecrets(t *testing.T) {
@@ -46,4 +49,65 @@ func TestUpdateOfKeysAndSecrets(t *testing.T) {
 		g.Kill()
 		g.Start(t)
 	}
+}
+
+// secretsGuest is a guest with the Secret files a and .env.
+type secretsGuest struct {
+	*testguest.Guest
+	t *testing.T
+}
+
+func startWithSecrets(t *testing.T) secretsGuest {
+	g := secretsGuest{testguest.Start(t, nil), t}
+	apply(t, g.Dial(t), guest.Configuration{InstanceID: "i-1", Secrets: map[string][]byte{"a": []byte("0"), ".env": []byte("0")}})
+	return g
+}
+
+func (g secretsGuest) rotate(value string) {
+	c := g.Dial(g.t)
+	settings, err := c.Settings(g.t.Context())
+	require.NoError(g.t, err)
+	_, err = c.Update(g.t.Context(), guest.Update{Revision: settings.Revision, Secrets: map[string][]byte{"a": []byte(value), ".env": []byte(value)}})
+	require.NoError(g.t, err)
+}
+
+func (g secretsGuest) awaitHook(want guest.HookState) {
+	c := g.Dial(g.t)
+	testwait.Until(g.t, "the hook's state", func() error {
+		if settings, err := c.Settings(g.t.Context()); err != nil || settings.SecretHook != want {
+			return fmt.Errorf("got %q, want %q: %w", settings.SecretHook, want, err)
+		}
+		return nil
+	})
+}
+
+func TestModesOfSecretsSurvive(t *testing.T) {
+	t.Parallel()
+	g := startWithSecrets(t)
+	const modes = "cd /run/secrets/infra; stat -c %a .. . a .env | xargs"
+	run(t, g.Guest, "root", "cd /run/secrets/infra; chmod 711 ..; chmod 750 .; chmod 440 a")
+	g.rotate("1")
+	require.Equal(t, "711 750 440 400", strings.TrimSpace(run(t, g.Guest, "root", modes)))
+	run(t, g.Guest, "root", "chmod 444 /run/secrets/infra/.env; until grep -qs 292 /var/lib/infra-guest/state/instances/*/record.json; do sleep 0.1; done")
+	g.Kill()
+	g.Start(t)
+	require.Equal(t, "711 750 440 444", strings.TrimSpace(run(t, g.Guest, "root", modes)))
+}
+
+func TestHookFollowsAChangeUntilItSucceeds(t *testing.T) {
+	t.Parallel()
+	g := startWithSecrets(t)
+	run(t, g.Guest, "root", `mkdir -p /etc/infra; cd /etc/infra; printf '#!/bin/sh\ntest -e /root/works && cat /run/secrets/infra/a /run/secrets/infra/.env >>/root/seen\n' >secret-changed; chmod +x secret-changed`)
+	g.rotate("1")
+	g.awaitHook(guest.HookFailed)
+	g.Kill()
+	g.Start(t)
+	g.awaitHook(guest.HookFailed)
+	run(t, g.Guest, "root", "touch /root/works")
+	g.awaitHook("")
+	for _, value := range []string{"1", "2"} {
+		g.rotate(value)
+		g.awaitHook("")
+	}
+	require.Equal(t, "1122", run(t, g.Guest, "root", "cat /root/seen"))
 }

@@ -21,6 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/agent"
 	"socialweb.computer/infra-apiserver/internal/guest/clock"
+	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/machine"
 )
 
@@ -130,6 +131,9 @@ func sendToHost(line io.Writer, w guest.HostMessage) {
 func powerMachine(how agent.ShutdownKind) error {
 	if os.Getpid() == 1 {
 		return endMachine(how)
+	}
+	if freeze.Fenced() {
+		return freeze.EndMachine(how == agent.Rebooted)
 	}
 	command := "poweroff"
 	if how == agent.Rebooted {

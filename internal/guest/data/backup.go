@@ -267,7 +267,11 @@ func (b *backup) final(ctx context.Context) (wire.Result, error) {
 			return wire.Result{}, err
 		}
 		b.session.oweResume()
-		if err := b.session.System.StopServices(ctx); err != nil { // the fence stops a service that hangs
+		stop := b.session.System.StopServices
+		if b.request.Shutdown {
+			stop = b.session.System.StopPrograms
+		}
+		if err := stop(ctx); err != nil { // the fence stops a service that hangs
 			b.warnings.addf("data that was only in memory may be missing: %v", err)
 		}
 	}

@@ -26,6 +26,8 @@ type System interface {
 	Pause(ctx context.Context, limit time.Duration) (resume func() error, err error)
 	StopServices(ctx context.Context) error
 	StartServices(ctx context.Context) error
+	// StopPrograms asks all of the user's programs to exit, and waits for at most guest.ShutdownTimeout.
+	StopPrograms(ctx context.Context) error
 	Fence(ctx context.Context, paths []string) (string, error)
 	FenceID(ctx context.Context) (string, error)
 	Fenced() bool
@@ -66,6 +68,12 @@ func (thisGuest) Fence(ctx context.Context, paths []string) (string, error) {
 		return id, err
 	}
 	return id, errors.Join(err, suspended)
+}
+
+func (thisGuest) StopPrograms(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, guest.ShutdownTimeout)
+	defer cancel()
+	return freeze.Terminate(ctx, prepare.StopAllServices)
 }
 
 func (thisGuest) StopServices(ctx context.Context) error      { return prepare.StopServices(ctx) }

@@ -69,11 +69,16 @@ func abandonUserData() (bool, error) {
 	if !errors.Is(err, control.ErrRefused) {
 		return err == nil, err
 	}
+	running, err := userDataRuns()
+	return !running, err
+}
+
+func userDataRuns() (bool, error) {
 	var reply bytes.Buffer
 	if err := control.Call(control.Socket, control.Request{Command: control.Status}, &reply); err != nil {
 		return false, err
 	}
 	var status guest.Status
-	err = json.Unmarshal(reply.Bytes(), &status)
-	return status.Phase != guest.Running, err
+	err := json.Unmarshal(reply.Bytes(), &status)
+	return status.Phase == guest.Running, err
 }

@@ -21,7 +21,7 @@ type process struct {
 	state                  byte
 	parent, group, session int
 	threads                int
-	kernel                 bool
+	kernel, terminal       bool
 	// depth is the number of the process's ancestors.
 	depth int
 }
@@ -47,6 +47,7 @@ func readProcess(dir string) (*process, bool) {
 	return &process{
 		identity: identity{PID: number(string(data[:open])), Start: f[19]}, name: string(data[open+1 : end]), state: f[0][0],
 		parent: number(f[1]), group: number(f[2]), session: number(f[3]), kernel: number(f[6])&kernelThread != 0, threads: number(f[17]),
+		terminal: number(f[4]) != 0,
 	}, true
 }
 

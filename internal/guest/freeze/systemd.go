@@ -73,7 +73,7 @@ const agentInterval = 250 * time.Millisecond
 
 // watchSystemd does the two jobs of a suspended systemd that a guest cannot do without.
 //
-// The agent shuts a machine down by executing systemctl. watchSystemd then ends the machine directly,
+// An earlier agent shuts a machine down by executing systemctl. watchSystemd then ends the machine directly,
 // because an orderly shutdown would continue the fenced processes. If the agent dies, watchSystemd
 // resumes systemd, which restarts the agent. The user's processes stay stopped, but the fence is lost.
 func (s *scope) watchSystemd() error {
@@ -83,14 +83,15 @@ func (s *scope) watchSystemd() error {
 			return s.resumeSystemd()
 		}
 		if args := arguments(s.agent); len(args) == 2 && args[0] == "systemctl" {
-			syscall.Sync()
-			return errors.Join(endMachine(args[1] == "reboot"), s.resumeSystemd())
+			return errors.Join(EndMachine(args[1] == "reboot"), s.resumeSystemd())
 		}
 	}
 	return nil
 }
 
-func endMachine(reboot bool) error {
+// EndMachine flushes the disks, and ends a fenced machine. An orderly shutdown would continue its processes.
+func EndMachine(reboot bool) error {
+	syscall.Sync()
 	if reboot {
 		return syscall.Reboot(syscall.LINUX_REBOOT_CMD_RESTART)
 	}

@@ -1,6 +1,7 @@
 package prepare
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,17 +33,38 @@ func StopServices(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	now, err := readUnits(ctx, capture)
+	now, err := recordActiveUnits(ctx)
 	if err != nil {
 		return err
+	}
+	return systemctl(ctx, "stop", slices.DeleteFunc(r.Units, func(name string) bool { return !slices.Contains(now.active, name) }))
+}
+
+// StopAllServices is like StopServices for all units that the guest does not require to stay reachable. Transient
+// units come last, because Docker stops its containers in their own way, and would otherwise restart them.
+func StopAllServices(ctx context.Context) error {
+	now, err := recordActiveUnits(ctx)
+	if err != nil {
+		return err
+	}
+	lasting, _ := now.startedSince(&units{}, &units{})
+	failure := systemctl(ctx, "stop", lasting)
+	if now, err = readUnits(ctx, capture); err != nil {
+		return cmp.Or(failure, err)
+	}
+	_, transient := now.startedSince(&units{}, &units{})
+	return errors.Join(failure, systemctl(ctx, "stop", transient))
+}
+
+func recordActiveUnits(ctx context.Context) (*units, error) {
+	now, err := readUnits(ctx, capture)
+	if err != nil {
+		return nil, err
 	}
 	earlier, _ := os.ReadFile(activeFile) // the file remains if StartServices has failed
 	active := append(strings.Fields(string(earlier)), now.active...)
 	slices.Sort(active)
-	if err := atomicfile.Write(activeFile, []byte(strings.Join(slices.Compact(active), "\n")), 0o600); err != nil {
-		return err
-	}
-	return systemctl(ctx, "stop", slices.DeleteFunc(r.Units, func(name string) bool { return !slices.Contains(now.active, name) }))
+	return now, atomicfile.Write(activeFile, []byte(strings.Join(slices.Compact(active), "\n")), 0o600)
 }
 
 // StartServices starts the units that StopServices has stopped.

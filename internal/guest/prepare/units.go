@@ -25,7 +25,7 @@ var (
 	// runnable matches the units that run programs, or that start such units.
 	runnable = regexp.MustCompile(`\.(service|socket|timer|path|scope)$`)
 	// essential matches the units that keep a guest reachable. A login or an upgrade can start them.
-	essential = regexp.MustCompile(`^(systemd-|infra-guest|cloud-(init|config|final)|NetworkManager|session-\w+\.scope|` +
+	essential = regexp.MustCompile(`^(systemd-|infra-guest|cloud-(init|config|final)|NetworkManager|wicked|session-\w+\.scope|` +
 		`(dbus|dbus-broker|polkit|ssh|sshd|getty|serial-getty|user|user-runtime-dir|network|dhcpcd|firewalld)[.@])`)
 )
 

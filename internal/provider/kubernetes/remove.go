@@ -66,7 +66,7 @@ func (o *operation) remove(ctx context.Context, keep func(*observedObjects, obje
 func (o *operation) delete(ctx context.Context, s *observedObjects, obj object) error {
 	uid, version := obj.GetUID(), obj.GetResourceVersion()
 	options, brief := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid, ResourceVersion: &version}}, ptr.To[int64](destroyAfter)
-	destroyed := o.starts[obj.GetName()] == nil
+	destroyed := o.starts[obj.GetName()] == nil && o.ledger.KeptUntil.IsZero()
 	if obj.kind == pods && destroyed {
 		options.GracePeriodSeconds = brief
 	}

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	agent "socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -106,9 +108,12 @@ func (p *Provider) moveToKept(ctx context.Context, at deploymentDir, l *provider
 	return at.moveDisk(g.dir, to)
 }
 
-// halt kills a guest whose disk is about to be kept. If the Kind is a Flusher, the guest can write
-// its cached data before it is killed.
+// halt shuts down a guest whose disk is about to be kept. If that takes too long and the Kind is a Flusher,
+// the guest can still write its cached data before it is killed.
 func (p *Provider) halt(g *guest) error {
+	if _, err := g.running().signalAndWait(syscall.SIGTERM, agent.ShutdownTimeout); err != nil {
+		return err
+	}
 	if k, ok := p.kind.(Flusher); ok {
 		if err := g.running().endWith(k.FlushSignal()); err != nil {
 			return err

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"context"
+	agent "socialweb.computer/infra-apiserver/internal/guest"
 	"syscall"
 	"time"
 )
@@ -12,7 +13,7 @@ type Runner interface {
 	Run(ctx context.Context)
 }
 
-// SlowStopper is a Kind whose guests can take more than ten seconds to shut down.
+// SlowStopper is a Kind whose guests can take more than 30 seconds to shut down.
 type SlowStopper interface {
 	// StopTimeout returns how long a guest's process may take to exit after SIGTERM.
 	StopTimeout() time.Duration
@@ -22,7 +23,7 @@ type SlowStopper interface {
 type Flusher interface {
 	// FlushSignal returns the signal that makes a guest's process flush its writes to the disk and
 	// exit. It also returns how long the process may take to do so. The provider sends the signal
-	// before it keeps a disk.
+	// before it keeps the disk of a guest that has not shut down in time.
 	FlushSignal() (syscall.Signal, time.Duration)
 }
 
@@ -41,7 +42,7 @@ func (p *Provider) stopTimeout() time.Duration {
 	if k, ok := p.kind.(SlowStopper); ok {
 		return k.StopTimeout()
 	}
-	return killAfter
+	return agent.ShutdownTimeout
 }
 
 // Warmer is a Kind whose guests can boot in a pool and receive their identity while they run.

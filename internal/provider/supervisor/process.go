@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,30 +130,28 @@ func (p *process) end(grace time.Duration) error { return p.endWith(unix.SIGTERM
 
 // endWith is like end, but starts with the given signal instead of SIGTERM.
 func (p *process) endWith(first unix.Signal, grace time.Duration) error {
-	handle, err := p.open()
-	if handle == nil || err != nil {
+	if grace > 0 {
+		if exited, err := p.signalAndWait(first, grace); exited || err != nil {
+			return err
+		}
+	}
+	if exited, err := p.signalAndWait(unix.SIGKILL, killAfter); exited || err != nil {
 		return err
 	}
-	defer handle.Close() //nolint:errcheck // nothing was written
-	for _, signal := range []unix.Signal{first, unix.SIGKILL} {
-		timeout := killAfter
-		if signal == first {
-			timeout = grace
-		}
-		if timeout == 0 {
-			continue
-		}
-		if err := send(handle, signal); err != nil {
-			return fmt.Errorf("process %d: %w", p.PID, err)
-		}
-		if err := handle.SetReadDeadline(time.Now().Add(timeout)); err != nil {
-			return fmt.Errorf("process %d: %w", p.PID, err)
-		}
-		if await(handle) {
-			return nil
-		}
-	}
 	return fmt.Errorf("process %d did not exit", p.PID)
+}
+
+// signalAndWait sends a signal, and reports whether the process has exited within the timeout.
+func (p *process) signalAndWait(signal unix.Signal, timeout time.Duration) (exited bool, err error) {
+	handle, err := p.open()
+	if handle == nil || err != nil {
+		return err == nil, err
+	}
+	defer handle.Close() //nolint:errcheck // nothing was written
+	if err := cmp.Or(send(handle, signal), handle.SetReadDeadline(time.Now().Add(timeout))); err != nil {
+		return false, fmt.Errorf("process %d: %w", p.PID, err)
+	}
+	return await(handle), nil
 }
 
 // send sends a signal to the process of a handle. It is not an error if the process has already exited.

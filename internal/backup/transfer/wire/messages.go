@@ -37,6 +37,8 @@ type Request struct {
 	MaxPause time.Duration `json:"maxPause,omitempty"`
 	// Fence makes a backup fence the guest before the last scan.
 	Fence bool `json:"fence,omitempty"`
+	// Shutdown makes the guest ask its programs to exit before that fence.
+	Shutdown bool `json:"shutdown,omitempty"`
 	// Repeat means that the preceding backup referred to blobs that the requester lacks. The guest
 	// skips the hook, ignores its cache and offers every blob.
 	Repeat bool `json:"repeat,omitempty"`

@@ -131,7 +131,7 @@ func (m *Machine) command(config *Config) *command {
 	c.add(platformArguments(config)...)
 	c.add(
 		"-name", m.Name, "-smp", fmt.Sprint(m.CPUs), "-m", fmt.Sprint(m.Memory>>20),
-		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
+		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-qmp", "chardev:monitor",
 		"-chardev", fmt.Sprintf("socket,id=console,fd=%d", consoleFD), "-serial", "chardev:console",
 		"-chardev", fmt.Sprintf("socket,id=line,fd=%d", lineFD), "-device", "virtio-serial-pci", "-device", "virtserialport,chardev=line,name="+guest.MachineLine,
 		"-netdev", fmt.Sprintf("socket,id=network,fd=%d", networkFD),

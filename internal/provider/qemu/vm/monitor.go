@@ -2,6 +2,7 @@ package vm
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"os"
 	"syscall"
@@ -34,16 +35,22 @@ type monitor struct {
 	stopped   bool
 	changedAt time.Time
 	last      usage
+	// failure is set if QEMU has stopped the machine for good.
+	failure error
 }
+
+var errInternal = errors.New("QEMU has stopped the machine after an internal error: look for messages of KVM in the host's kernel log")
 
 // execute sends a command. It does not wait for the result, and fails only if QEMU has exited.
 func (m *monitor) execute(command string) {
 	_, _ = io.WriteString(m.conn, `{"execute":"`+command+`"}`)
 }
 
+// event is an event, or the result of a command.
 type event struct {
-	Event string
-	Data  struct{ Reason, Action string }
+	Event  string
+	Data   struct{ Reason, Action string }
+	Return struct{ Status string }
 }
 
 // run handles events until QEMU exits, and reports whether the machine has powered
@@ -76,6 +83,11 @@ func (m *monitor) run() (poweredOff bool) {
 				poweredOff = e.Data.Reason == "guest-shutdown"
 			case e.Event == "BLOCK_IO_ERROR" && e.Data.Action == "stop":
 				m.markPaused()
+			case e.Event == "STOP":
+				m.execute("query-status")
+			case e.Return.Status == "internal-error": // QEMU stays alive, but the machine cannot continue.
+				m.failure = errInternal
+				m.execute("quit")
 			}
 		case <-check:
 			m.checkSpace()

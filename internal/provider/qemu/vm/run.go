@@ -170,6 +170,7 @@ func (p *process) run(ctx context.Context) error {
 	err = p.cmd.Wait()
 	ended()
 	err = errors.Join(err, parts.Wait())
+	err = errors.Join(err, p.monitor.failure)
 	if poweredOff && ctx.Err() == nil { // a requested stop also ends with a power-off
 		return p.line.End(ctx)
 	}

@@ -1,0 +1,93 @@
+package freeze
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// unmanaged matches the control groups of the processes that user data and logins have started.
+var unmanaged = regexp.MustCompile(`(?m):/(system\.slice/infra-guest\.service|user\.slice/.*)$`)
+
+// Terminate sends SIGTERM to the user's programs, and waits until they have exited or ctx ends. Under systemd, it
+// leaves the services to stopUnits, so that each stops in its own way and is not restarted.
+func Terminate(ctx context.Context, stopUnits func(context.Context) error) error {
+	s, err := findScope()
+	if err != nil {
+		return err
+	}
+	abandoned, err := abandonRunningUserData(ctx)
+	if err != nil {
+		return err
+	}
+	targets, err := s.targets()
+	if err != nil {
+		return err
+	}
+	targets = slices.DeleteFunc(targets, func(p *process) bool {
+		isUserData := p.parent == s.agent && p.group == p.PID
+		return isUserData && !abandoned || s.systemd && !unmanaged.MatchString(procFile(p.PID, "cgroup"))
+	})
+	for _, p := range targets {
+		err = errors.Join(err, send(p.PID, syscall.SIGTERM), p.hangUp(), send(p.PID, syscall.SIGCONT))
+	}
+	if s.systemd {
+		err = errors.Join(err, stopUnits(ctx))
+	}
+	return errors.Join(err, awaitExit(ctx, targets))
+}
+
+// abandonRunningUserData is like abandonUserData for a guest without a fence, which the agent requires for a moment.
+func abandonRunningUserData(ctx context.Context) (bool, error) {
+	if running, err := userDataRuns(); !running || err != nil {
+		return err == nil, err
+	}
+	var abandoned bool
+	_, err := Fence(ctx, nil)
+	if err == nil {
+		abandoned, err = abandonUserData()
+	}
+	return abandoned, errors.Join(err, Unfence(context.WithoutCancel(ctx)))
+}
+
+func awaitExit(ctx context.Context, processes []*process) error {
+	for {
+		var running []string
+		for _, p := range processes {
+			if now, ok := readProcess(procDir(p.PID)); ok && now.identity == p.identity && !now.ended() {
+				running = append(running, p.String())
+			}
+		}
+		if len(running) == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return &NotStoppedError{Processes: running, cause: context.Cause(ctx)}
+		case <-time.After(10 * pollInterval):
+		}
+	}
+}
+
+// hangUp sends SIGHUP to a process with a terminal, because an interactive shell ignores SIGTERM. The
+// signal would kill most other programs before they have saved their data.
+func (p *process) hangUp() error {
+	if !p.terminal {
+		return nil
+	}
+	return send(p.PID, syscall.SIGHUP)
+}
+
+// HangUpTerminals sends SIGHUP to the caller's descendants that have a terminal. Any process can call it.
+func HangUpTerminals() error {
+	pids, err := Descendants()
+	for _, pid := range pids {
+		if p, ok := readProcess(procDir(pid)); ok {
+			err = errors.Join(err, p.hangUp())
+		}
+	}
+	return err
+}
