@@ -21,6 +21,8 @@ type putRecordInput struct {
 	Record     map[string]any  `json:"record"`
 	SwapRecord json.RawMessage `json:"swapRecord,omitempty"`
 	SwapCommit string          `json:"swapCommit,omitempty"`
+	// Validate is always false. Otherwise a PDS may look the lexicon up through DNS, on a domain that is not ours.
+	Validate bool `json:"validate"`
 }
 
 // deleteRecordInput is the body of com.atproto.repo.deleteRecord.

@@ -145,7 +145,11 @@ func (f *Followers[K]) startLocked(did string, a *followed[K]) {
 			f.network.FollowEverybody(ctx, func(by string, changed atproto.Key) {
 				f.mu.Lock()
 				defer f.mu.Unlock()
-				if by != "" {
+				switch {
+				case by == "":
+				case changed.RKey == "":
+					return // A contract also follows the account that has won it.
+				default:
 					f.announced.add(by, changed.RKey)
 				}
 				enqueueLocked(changed)

@@ -3,6 +3,7 @@ package market
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"k8s.io/klog/v2"
 
@@ -14,8 +15,9 @@ import (
 const Everybody = events.Everybody
 
 // FollowEverybody calls notify whenever any account changes a record in the given collections. An
-// empty DID means that events may have been missed. FollowEverybody returns when ctx is canceled,
-// or immediately if no Jetstream is configured.
+// empty key means that events may have been missed: those of one account, or of all accounts if the DID
+// is also empty. Each new account of the network causes the former. FollowEverybody returns when ctx is
+// canceled, or immediately if no Jetstream is configured.
 func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, key atproto.Key), collections ...string) {
 	if n.Jetstream == "" {
 		return
@@ -30,7 +32,7 @@ func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, k
 	cancel := source.Subscribe(Everybody, func(e events.Event) {
 		n.proofs.observe(e)
 		if e.Kind == events.Gap {
-			notify("", atproto.Key{})
+			notify(strings.TrimPrefix(e.DID, Everybody), atproto.Key{})
 		}
 		for _, op := range e.Ops {
 			notify(e.DID, atproto.Key{Collection: op.Collection, RKey: op.RKey})

@@ -9,9 +9,13 @@ import (
 	"testing"
 
 	"github.com/gorilla/websocket"
+	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/testutil/testjetstream"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
@@ -52,4 +56,19 @@ func TestEverybodysBids(t *testing.T) {
 	if found := f.Announced("ours"); !slices.Equal(found, []string{bidder}) {
 		t.Errorf("Announced = %v, want the bidder's DID", found)
 	}
+}
+
+func TestNewAccountConcernsOnlyItself(t *testing.T) {
+	jetstream := httptest.NewServer(testjetstream.Handler(t))
+	defer jetstream.Close()
+	n := market.NewNetwork(market.NetworkConfig{Dialer: pdsnet.NewDialer(true), Jetstream: jetstream.URL})
+	ctx, end := context.WithTimeout(t.Context(), testwait.Timeout)
+	defer end()
+	var gaps []string
+	n.FollowEverybody(ctx, func(did string, _ atproto.Key) {
+		if gaps = append(gaps, did); len(gaps) == 2 {
+			end()
+		}
+	}, lexicons.MarketBid)
+	require.Equal(t, []string{"", testjetstream.Stranger}, gaps)
 }

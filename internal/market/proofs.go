@@ -1,6 +1,7 @@
 package market
 
 import (
+	"hash/crc32"
 	"sync"
 	"time"
 
@@ -28,9 +29,15 @@ const (
 type proofCache struct {
 	mu      sync.Mutex // guards the entries and gaps
 	entries *lru.Cache // ownKey → *proof
-	// The gaps field counts how often events may have been missed, across all accounts.
-	gaps int64
+	// gaps counts how often events of all accounts may have been missed. accountGaps counts that for single
+	// accounts, which share its elements, because a Jetstream reports every account of the network.
+	gaps        int64
+	accountGaps [maxProofs]int64
 }
+
+func bucketOf(did string) uint32 { return crc32.ChecksumIEEE([]byte(did)) % maxProofs }
+
+func (c *proofCache) gapsOf(did string) int64 { return c.gaps + c.accountGaps[bucketOf(did)] }
 
 // proof is an entry of the cache. The entry is added before the read starts. If an event arrives
 // during the read, it can therefore be recorded in the entry.
@@ -50,7 +57,7 @@ func (c *proofCache) get(did string, key atproto.Key, now time.Time) *atproto.Re
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if found, ok := c.entries.Get(ownKey{did, key}); ok {
-		if p := found.(*proof); p.gaps == c.gaps && p.rev >= p.announced && awake.Elapsed(p.begun, now).Abs() < proofTTL {
+		if p := found.(*proof); p.gaps == c.gapsOf(did) && p.rev >= p.announced && awake.Elapsed(p.begun, now).Abs() < proofTTL {
 			return p.record
 		}
 	}
@@ -62,7 +69,7 @@ func (c *proofCache) get(did string, key atproto.Key, now time.Time) *atproto.Re
 func (c *proofCache) begin(did string, key atproto.Key, now time.Time) (done func(record *atproto.Record, rev string)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := &proof{begun: now, gaps: c.gaps}
+	p := &proof{begun: now, gaps: c.gapsOf(did)}
 	c.entries.Add(ownKey{did, key}, p)
 	return func(record *atproto.Record, rev string) {
 		if record == nil || key.Collection == lexicons.MarketReceipt && record.Value["state"] == ReceiptClaimed {
@@ -78,8 +85,10 @@ func (c *proofCache) begin(did string, key atproto.Key, now time.Time) (done fun
 func (c *proofCache) observe(e events.Event) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e.Kind != events.Commit || e.Rev == "" {
+	if e.DID == Everybody {
 		c.gaps++
+	} else if e.Kind != events.Commit || e.Rev == "" {
+		c.accountGaps[bucketOf(e.DID)]++
 	}
 	for _, op := range e.Ops {
 		if found, ok := c.entries.Get(ownKey{e.DID, atproto.Key{Collection: op.Collection, RKey: op.RKey}}); ok {

@@ -28,7 +28,8 @@ func TestCachedProofNeverHidesAnEvent(t *testing.T) {
 		"another record":          {commit("b", "6"), true},
 		"a later change":          {commit("a", "6"), false},
 		"a change without a rev":  {commit("a", ""), false},
-		"a gap":                   {events.Event{Kind: events.Gap}, false},
+		"a gap":                   {events.Event{Kind: events.Gap, DID: Everybody}, false},
+		"a new account":           {events.Event{Kind: events.Gap, DID: "did:web:new.example"}, true},
 		"a change of the account": {events.Event{Kind: events.Account, DID: did}, false},
 	} {
 		for _, duringRead := range []bool{false, true} {

@@ -19,7 +19,7 @@ import (
 )
 
 // PublicJetstream is the Jetstream that Bluesky operates for everyone.
-const PublicJetstream = "wss://jetstream2.us-east.bsky.network"
+const PublicJetstream = "wss://jetstream.us-east.bsky.network"
 
 const (
 	// While Auto polls, it periodically probes whether the firehose has become quiet. The interval

@@ -24,8 +24,8 @@ type JetstreamOptions struct {
 	// each server has its own clock. Events in the overlap are delivered twice. Overlap defaults to
 	// 5 seconds.
 	Overlap time.Duration
-	// MaxDowntime is the longest disconnection that does not cause a Gap. It defaults to 10
-	// minutes. A Jetstream keeps events for at least a day.
+	// MaxDowntime is the age beyond which a new connection drops the cursor and causes a Gap. A Jetstream
+	// scans the whole network's events to replay even one account. It defaults to 10 minutes.
 	MaxDowntime time.Duration
 	// NoReplay makes every connection start with the live events and a Gap.
 	NoReplay bool
@@ -41,10 +41,9 @@ type Jetstream struct {
 	errorLog throttledLogger
 
 	mu sync.Mutex // guards the fields below
-	// cursor is the time_us field of the last event, or 0.
-	cursor int64
-	// last is when the source was last connected.
-	last time.Time
+	// cursor is the time_us field of the last event, or 0. receivedAt is when that event arrived.
+	cursor     int64
+	receivedAt time.Time
 }
 
 var _ Source = (*Jetstream)(nil)
@@ -105,7 +104,6 @@ func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, 
 	if slices.Contains(dids, Everybody) || len(dids) > maxDIDs {
 		dids = nil // request all events, and filter them locally
 	}
-	connected := j.o.Clock.Now()
 	path, missed := j.resume(dids)
 	k, err := j.o.dial(ctx, path)
 	if err != nil {
@@ -136,7 +134,6 @@ func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, 
 			err = nil
 		}
 		k.close()
-		j.recordDisconnect(connected)
 	}()
 	if missed {
 		j.hub.gapAll("disconnected for too long")
@@ -175,6 +172,9 @@ func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 	} else {
 		q["wantedDids"] = dids
 	}
+	if awake.Elapsed(j.receivedAt, j.o.Clock.Now()) > j.o.MaxDowntime {
+		j.cursor = 0
+	}
 	switch {
 	case j.o.NoReplay:
 		return "/subscribe?" + q.Encode(), true
@@ -183,18 +183,7 @@ func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 	case len(dids) == 0: // replay recent events, because a subscriber cannot resync all repositories after a Gap
 		q.Set("cursor", strconv.FormatInt(j.o.Clock.Now().Add(-j.o.MaxDowntime).UnixMicro(), 10))
 	}
-	missed = j.cursor == 0 || awake.Elapsed(j.last, j.o.Clock.Now()) > j.o.MaxDowntime
-	return "/subscribe?" + q.Encode(), missed
-}
-
-// recordDisconnect stores the time at which a connection ended. If the machine was suspended, it
-// notices the lost connection only after it resumes. The duration of the suspension is therefore
-// subtracted from the stored time.
-func (j *Jetstream) recordDisconnect(connected time.Time) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	now := j.o.Clock.Now()
-	j.last = now.Add(-max(awake.Slept(connected, now), 0))
+	return "/subscribe?" + q.Encode(), j.cursor == 0
 }
 
 // jetstreamEvent is one message.
@@ -238,5 +227,5 @@ func (j *Jetstream) receive(ctx context.Context, b []byte) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.cursor = max(j.cursor, e.TimeUS)
+	j.cursor, j.receivedAt = max(j.cursor, e.TimeUS), j.o.Clock.Now()
 }

@@ -108,7 +108,7 @@ func TestLongJetstreamOutageIsAGap(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	clk.Step(time.Hour)
-	f.next(t)
+	wantQuery(t, f.next(t), []string{testDID}, "")
 	r.want(t, Gap, "")
 }
 

@@ -120,7 +120,7 @@ func (m *Manager) resolveOnce(ctx context.Context, k key, r *repo, obj *v1alpha1
 	r.resolveErr, r.resolved = err, err == nil
 	if err == nil {
 		r.resolvedAt = m.Clock.Now()
-		r.handle = a.handle
+		r.handle, r.declaredPDS = a.handle, a.declaredPDS
 	}
 	return err
 }

@@ -22,8 +22,8 @@ type repo struct {
 	connectErr error
 	// resolveErr is the error from the last attempt to resolve the account.
 	resolveErr error
-	// handle is the handle in the account's DID document.
-	handle string
+	// handle and declaredPDS are from the account's DID document.
+	handle, declaredPDS string
 	// resolved is true if the DID document has been read for conn.
 	resolved bool
 	// resolvedAt is when the DID document was last read.

@@ -22,6 +22,8 @@ type Identities interface {
 // account contains the DID, handle and PDS of an AtprotoRepo's account.
 type account struct {
 	did, handle, pds string
+	// declaredPDS is the PDS in the DID document. It is empty until the document has been read.
+	declaredPDS string
 }
 
 // known returns the account that the spec and the status describe. It makes no network calls. The
@@ -50,7 +52,7 @@ func resolve(ctx context.Context, ids Identities, obj *v1alpha1.AtprotoRepo) (ac
 	if err != nil {
 		return a, err
 	}
-	a.did, a.handle = ident.DID.String(), handleOf(ident)
+	a.did, a.handle, a.declaredPDS = ident.DID.String(), handleOf(ident), pdsOf(ident)
 	if obj.Spec.PDS != "" {
 		return a, nil
 	}

@@ -69,6 +69,9 @@ func (m *Manager) observe(k key, r *repo, obj *v1alpha1.AtprotoRepo) *v1alpha1.A
 		c.set(v1alpha1.ConditionReady, yes, "Serving", handleMismatch(&obj.Spec, st.Handle))
 	}
 	st.SwapMatchesLexicon = r.swapMatchesLexicon()
+	for i := range st.Conditions { // Other writers update their conditions only when the content changes.
+		st.Conditions[i].ObservedGeneration = obj.Generation
+	}
 	return st
 }
 
@@ -97,6 +100,9 @@ func (c conditions) reachable(r *repo, state repostore.RepoState, mounted bool) 
 		v, reason = unknown, "NotMounted"
 	case state.Err != nil:
 		v, reason, message = no, reasonOf(state.Err), state.Err.Error()
+		if r.conn != nil && r.declaredPDS != "" && r.declaredPDS != r.conn.pds {
+			message += fmt.Sprintf("; the repository is read from %s, but the account's DID document names %.200s: remove or correct spec.pds", r.conn.pds, r.declaredPDS)
+		}
 	case state.IngestedRev == "":
 		v, reason = unknown, "Connecting"
 	}

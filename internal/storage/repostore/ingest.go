@@ -263,6 +263,7 @@ func (s *Store) edited(sn objectdb.Snapshot, rec *atproto.Record, rev string, o 
 	changed := !bytes.Equal(before, after)
 	if changed {
 		s.translate.BumpGeneration(accessor)
+		s.mapper.SetRecordStatus(obj, s.mapper.RecordStatus(obj)) // It names the generation.
 	}
 	if o.lost != nil && changed {
 		s.translate.SetCondition(obj, mapping.ConflictCondition(o.lost.base, rec.CID))

@@ -17,8 +17,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
+// Stranger is a new account on another PDS.
+const Stranger = "did:plc:strangerstrangerstranger"
+
 // Handler returns a Jetstream that follows the PDSes until the test ends. It supports the parameters wantedDids and
-// wantedCollections, and has no history.
+// wantedCollections, and has no history. Unless wantedDids excludes Stranger, each connection receives that account's creation.
 func Handler(t testing.TB, pdsURLs ...string) http.Handler {
 	t.Helper()
 	var running sync.WaitGroup
@@ -57,6 +60,9 @@ func (j *jetstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				}}
 			}
 		}
+	}
+	if len(query["wantedDids"]) == 0 {
+		messages <- map[string]any{"did": Stranger, "time_us": time.Now().UnixMicro(), "kind": "account", "account": map[string]bool{"active": true}}
 	}
 	var cancels []func()
 	for _, f := range j.firehoses {
