@@ -32,7 +32,7 @@ spec:
         services:
           redis:
             image: redis:8
-            command: redis-server --appendonly yes --appendfsync always --maxmemory 256mb --requirepass ${PASSWORD}
+            command: redis-server --appendonly yes --appendfsync always --maxmemory 256mb --requirepass $PASSWORD
             ports: ["6379:6379"]
             volumes: ["data:/data"]
             restart: unless-stopped

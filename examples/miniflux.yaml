@@ -20,7 +20,7 @@ spec:
         apt-get install --yes --no-install-recommends postgresql
         systemctl enable postgresql
         systemctl restart postgresql
-        install /dev/stdin /usr/local/bin/set-password <<'END'
+        install -D /dev/stdin /etc/infra/secret-changed <<'END'
         #!/bin/sh
         PASSWORD=$(cat /run/secrets/infra/database) runuser -u postgres -- psql --set ON_ERROR_STOP=1 <<'SQL'
         SELECT 'CREATE USER app' WHERE to_regrole('app') IS NULL \gexec
@@ -29,12 +29,11 @@ spec:
         ALTER USER app PASSWORD :'password';
         SQL
         END
-    # bootcmd runs at every start. In both guests, it applies a changed password.
+    # In both guests, /etc/infra/secret-changed applies a changed password. bootcmd runs at every start.
     userData: |
       #cloud-config
       bootcmd:
-      - systemd-run --path-property=PathChanged=/run/secrets/infra/database set-password
-      - until set-password; do sleep 5; done
+      - until /etc/infra/secret-changed; do sleep 5; done
   - name: web
     state: Requested
     replace: OnChange
@@ -48,13 +47,16 @@ spec:
           LoadCredential=secret:/run/secrets/infra
           Environment=DATABASE_URL=postgres://app@db.internal/app?sslmode=disable BASE_URL=https://app.example.net
           Environment=RUN_MIGRATIONS=1 CREATE_ADMIN=1 ADMIN_USERNAME=admin ADMIN_PASSWORD_FILE=%d/secret_admin
-          ExecStart=sh -c 'PGPASSWORD=$$(cat %d/secret_database) exec miniflux'
+          ExecStart=sh -c 'PGPASSWORD=`cat %d/secret_database` exec miniflux'
           Restart=always
           RestartSec=5
           [Install]
           WantedBy=multi-user.target
-      bootcmd:
-      - systemd-run --path-property=PathChanged=/run/secrets/infra/database systemctl restart miniflux
+      - path: /etc/infra/secret-changed
+        permissions: "0755"
+        content: |
+          #!/bin/sh
+          systemctl restart miniflux
       runcmd:
       - curl -fsSL --retry 5 -o /usr/local/bin/miniflux https://github.com/miniflux/v2/releases/download/2.3.5/miniflux-linux-$(dpkg --print-architecture)
       - chmod +x /usr/local/bin/miniflux

@@ -142,6 +142,9 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 		return nil, fmt.Errorf("the backup of %s is not complete: %w", g, err)
 	}
 	data := compute.Data(p.current)
+	if full := compute.LastFullBackup(data.Backups, p.current.Spec.Data, time.Now()); full != nil {
+		o.Warn(fmt.Sprintf("%s; to get the data back, run: kubectl infra restore %s --from %s", full, g.args(), ShortID(full.ID)))
+	}
 	backup := first(data.Backups, func(b v1alpha1.Backup) bool { return b.ID == data.LastRequest.BackupID })
 	backup.ID = data.LastRequest.BackupID
 	if c := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil {

@@ -62,7 +62,7 @@ func (s *steering) steer(ctx context.Context, p *guestPair, progress Progress) (
 
 // offer describes a move whose host seems to be full. After a while, it asks whether to end the old guest first.
 func (s *steering) offer(p *guestPair) Progress {
-	obstacle := fmt.Sprintf("no host has bid for a second guest; if the host is full, run `kubectl infra move %s --stop-first`", p.args())
+	obstacle := fmt.Sprintf("no host has room for a second guest; if the host is full or the old guest holds a port, run `kubectl infra move %s --stop-first`", p.args())
 	s.fullSince = cmp.Or(s.fullSince, time.Now())
 	if time.Since(s.fullSince) < hostFullAfter {
 		return Progress{Obstacle: obstacle}

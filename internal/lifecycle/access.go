@@ -67,12 +67,13 @@ func listsHost(c *v1alpha1.Contract, cc *v1alpha1.ComputeContract, bidders []str
 
 // updatedInPlace reports whether a guest differs from its contract only in the SSH keys, which the requester delivers.
 func updatedInPlace(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
-	if compute.Reason(cc, v1alpha1.ConditionKeysCurrent) == "" {
-		return false
-	}
+	return compute.Reason(cc, v1alpha1.ConditionKeysCurrent) != "" && upToDateExceptKeys(d, c, cc)
+}
+
+func upToDateExceptKeys(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
 	original := *c
 	original.SSHAuthorizedKeys = cc.Spec.SSHAuthorizedKeys
-	return upToDate(d, &original, cc)
+	return upToDate(d, &original, cc) || compute.AdoptedWithOtherKeys(*comparedSpec(d, c, cc), cc)
 }
 
 // failedConnection returns the condition of a guest that reports a broken connection, or nil.

@@ -38,7 +38,7 @@ func TestChangedKeysDoNotRestartAnAbortedMove(t *testing.T) {
 	w.agree()
 	w.expect("guests: Active, Standby; move: WaitingForHost")
 	old, next := w.guests[0], w.guests[1]
-	w.set(old, v1alpha1.ConditionKeysCurrent, metav1.ConditionTrue, v1alpha1.ReasonDelivered)
+	w.set(old, v1alpha1.ConditionKeysCurrent, metav1.ConditionFalse, v1alpha1.ReasonAgentTooOld)
 	old.Annotations[v1alpha1.AnnotationAbortMove] = next.Name
 	w.edit("vm")
 	w.settle()

@@ -41,6 +41,7 @@ func AdoptionMeta(d *Deployment, contract string, existing []v1alpha1.ComputeCon
 	}
 	spec := adoptedSpec(d, c)
 	object.Annotations[v1alpha1.AnnotationRequested], object.Annotations[v1alpha1.AnnotationBaseline] = fingerprint(spec), spec.Baseline()
+	object.Annotations[compute.AnnotationKeylessBaseline] = compute.KeylessBaseline(*spec)
 	return object, nil
 }
 

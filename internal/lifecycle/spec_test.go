@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -129,6 +130,12 @@ func TestEditsThatReplaceAGuest(t *testing.T) {
 			old := c.DeepCopy()
 			e.edit(c)
 			o.Deployment.Spec.Secrets[0].Recipient = c.Recipient()
+			if name == "keys" {
+				if startsReplacement(o) != (origin == "adopted by 476aedf") { // Only its baseline tells which keys it had.
+					t.Errorf("%s: the edit of the keys does not wait for the guest's agent", origin)
+				}
+				cc.Status.Conditions = append(cc.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionKeysCurrent, Reason: v1alpha1.ReasonAgentTooOld})
+			}
 			if got := startsReplacement(o); got != e.replaces {
 				t.Errorf("%s, %s: replaced = %t, want %t", origin, name, got, e.replaces)
 			}

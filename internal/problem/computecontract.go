@@ -31,7 +31,7 @@ func (s Subject) ofContract(cc *v1alpha1.ComputeContract, now time.Time) []Probl
 	case offline != nil:
 		return append(found(offline), s.pendingUpdates(conditions, now)...)
 	}
-	service := cmp.Or(s.firstMatch(serviceRules, conditions, now), s.slowStart(cc, now))
+	service := cmp.Or(s.firstMatch(serviceRules, conditions, now), s.unrecovered(cc), s.slowStart(cc, now))
 	return append(found(service, data, s.firstMatch(contractRules, conditions, now)), s.pendingUpdates(conditions, now)...)
 }
 
@@ -44,6 +44,18 @@ func (s Subject) pendingUpdates(conditions []metav1.Condition, now time.Time) (p
 		}
 	}
 	return problems
+}
+
+// unrecovered returns a problem if the checks had failed before they started over, and have not passed since.
+func (s Subject) unrecovered(cc *v1alpha1.ComputeContract) *Problem {
+	checks, since := compute.Health(cc), cc.Status.UnhealthySince
+	if checks == nil || since == nil {
+		return nil
+	}
+	return &Problem{
+		Subject: s, Reason: v1alpha1.ReasonCheckFailed, Severity: Critical, Since: since.Time, Message: "the service has not recovered: " + checks.Message,
+		Remedy: "Log in and repair the service", Command: s.command("ssh NAME"),
+	}
 }
 
 // slowStart returns a problem if a guest's checks should have passed by now.

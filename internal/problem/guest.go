@@ -38,7 +38,7 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 		whole := Subject{Object: d.Arg(), Kind: d.Kind.Name, Name: d.Name}
 		losses := w.ofLosses(d, shadowed, now)
 		problems = append(problems, found(whole.firstMatch(deploymentRules, d.Status.Conditions, now), w.ofRoutes(d, whole))...)
-		problems = append(problems, losses...)
+		problems = slices.Concat(problems, losses, ofShrunkenData(d, now))
 		for _, summary := range client.Summarize(d, shadowed, w.Contracts) {
 			g := guest{Subject{summary.Name, d.Kind.Name, d.Name, summary.Contract}, d, summary.Status, summary.Current, summary.Replacement, now}
 			if !slices.ContainsFunc(losses, g.isLostBy) {

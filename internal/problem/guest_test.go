@@ -118,3 +118,51 @@ func TestGuestWithDataAndNoBidderIsToldToChooseAHost(t *testing.T) {
 	w.Contracts["db-main"].Spec = v1alpha1.ComputeContractSpec{Data: &v1alpha1.ContractData{}, Backup: &v1alpha1.BackupLocation{}}
 	require.Equal(t, []string{"move", "db", "--to", "HOST"}, only(t, w, now).Command)
 }
+
+func TestRestartDoesNotEndAFailedCheck(t *testing.T) {
+	w, _, cc := runningGuest()
+	addCheck(cc)
+	cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionHealthy, Status: isFalse, Reason: v1alpha1.ReasonCheckFailed, LastTransitionTime: ago(time.Hour)}}
+	before := only(t, w, now)
+	cc.Status.Conditions[0], cc.Status.UnhealthySince = metav1.Condition{Type: v1alpha1.ConditionHealthy, Status: isUnknown, LastTransitionTime: ago(0)}, new(ago(time.Hour))
+	after := only(t, w, now)
+	require.Equal(t, []any{before.Key(), before.Since}, []any{after.Key(), after.Since})
+}
+
+func TestOnlyHealthOrTheOwnerEndsAProblem(t *testing.T) {
+	for name, c := range map[string]struct {
+		change    func(*Workspace, *v1alpha1.Infra, *v1alpha1.ComputeContract)
+		recovered bool
+	}{
+		"it serves": {func(*Workspace, *v1alpha1.Infra, *v1alpha1.ComputeContract) {}, true},
+		"it starts": {func(_ *Workspace, i *v1alpha1.Infra, _ *v1alpha1.ComputeContract) {
+			i.Status.States[0].State = v1alpha1.GuestStarting
+		}, false},
+		"its state is outdated": {func(_ *Workspace, _ *v1alpha1.Infra, cc *v1alpha1.ComputeContract) { cc.Status.Conditions = nil }, false},
+		"it cannot be read": {func(w *Workspace, _ *v1alpha1.Infra, _ *v1alpha1.ComputeContract) {
+			w.Deployments, w.Unread = nil, map[*client.Kind]error{client.Infras: errors.New("timeout")}
+		}, false},
+		"it was deleted": {func(w *Workspace, _ *v1alpha1.Infra, _ *v1alpha1.ComputeContract) { w.Deployments = nil }, true},
+		"it was stopped": {func(_ *Workspace, i *v1alpha1.Infra, cc *v1alpha1.ComputeContract) {
+			i.Spec.Contracts[0].PowerState, cc.Status.Conditions = v1alpha1.PowerStopped, nil
+		}, true},
+	} {
+		w, infra, cc := runningGuest()
+		cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: isTrue}}
+		c.change(w, infra, cc)
+		require.Equal(t, c.recovered, w.Recovered(&Problem{Subject: Subject{Kind: client.Infras.Name, Name: "db", Contract: "main"}}), name)
+	}
+}
+
+func TestShrunkenDataIsAProblemWhileItsBackupIsKept(t *testing.T) {
+	w, infra, _ := runningGuest()
+	infra.Spec.Contracts[0].Data = &v1alpha1.ContractData{KeepDays: new(int32(3))}
+	backups := []v1alpha1.Backup{{ID: "c", Time: ago(0), Size: 1 << 20}, {ID: "b", Time: ago(time.Hour)}, {ID: "0123abcd99", Time: ago(24 * time.Hour), Size: 1 << 30}}
+	infra.Status.Data = []v1alpha1.ContractDataStatus{{Contract: "main", Backups: backups}}
+	p := only(t, w, now)
+	require.Contains(t, p.Message, "the last full backup is 0123abcd from 2030-01-09T12:00:00Z, and is kept until 2030-01-12T12:00:00Z")
+	require.Equal(t, []string{"restore", "db", "--from", "0123abcd"}, p.Command)
+	require.Empty(t, List(w, p.Deadline))
+	backups[0].Generation, backups[1].Generation = 2, 2
+	require.Empty(t, List(w, now), "the owner has restored a smaller backup")
+}

@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/internal/util/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -26,7 +27,7 @@ func (w *Workspace) ofLosses(d *client.Deployment, shadowed bool, now time.Time)
 		return nil
 	}
 	for _, loss := range d.Status.Losses {
-		if isDismissed(d, loss) || now.Sub(loss.At.Time) >= health.LossRetention {
+		if isDismissed(d, loss.Award) || now.Sub(loss.At.Time) >= health.LossRetention {
 			continue
 		}
 		p := Problem{
@@ -50,6 +51,26 @@ func (w *Workspace) ofLosses(d *client.Deployment, shadowed bool, now time.Time)
 			}
 		}
 		problems = append(problems, p)
+	}
+	return problems
+}
+
+// ofShrunkenData returns a problem for each contract whose backups have lost nearly all of their data.
+func ofShrunkenData(d *client.Deployment, now time.Time) (problems []Problem) {
+	for _, data := range d.Status.Data {
+		if !d.HasData(data.Contract) || d.Meta.DeletionTimestamp != nil {
+			continue
+		}
+		full := compute.LastFullBackup(data.Backups, d.Declared(data.Contract).Data, now)
+		if full == nil || isDismissed(d, full.ID) {
+			continue
+		}
+		s := Subject{d.GuestName(data.Contract, false), d.Kind.Name, d.Name, data.Contract}
+		problems = append(problems, Problem{
+			Subject: s, Reason: ReasonDataShrank, Severity: Critical, Message: full.String(), Deadline: full.KeptUntil, FullBackup: full.ID,
+			Remedy:  "If you have deleted the data on purpose, dismiss this problem with `kubectl infra status --dismiss`. Otherwise, restore it",
+			Command: s.command("restore NAME --from " + client.ShortID(full.ID)),
+		})
 	}
 	return problems
 }

@@ -28,6 +28,7 @@ const (
 const (
 	ReasonGuestLost  = "GuestLost"
 	ReasonGuestEnded = "GuestEnded"
+	ReasonDataShrank = "DataShrank"
 	ReasonNoGuest    = "NoGuest"
 	ReasonNotApplied = "ChangeNotApplied"
 	ReasonSlow       = "OperationOverdue"
@@ -47,14 +48,16 @@ type Problem struct {
 	Message string `json:"message"`
 	// Since is zero if the start is unknown.
 	Since time.Time `json:"since,omitzero"`
-	// Deadline is when the guest ends or its disk is deleted, or zero.
+	// Deadline is when the guest ends, or its disk or backup is deleted. It can be zero.
 	Deadline time.Time `json:"deadline,omitzero"`
 	// Remedy says what to do. It introduces Command, if there is one.
 	Remedy string `json:"remedy"`
 	// Command contains the arguments of `kubectl infra`. An upper-case word is for the user to fill in.
 	Command []string `json:"command,omitempty"`
-	// LostAward identifies the guest if the problem is a loss. Only a loss can be dismissed.
+	// LostAward identifies the guest if the problem is a loss.
 	LostAward string `json:"lostAward,omitempty"`
+	// FullBackup is the ID of the last backup with the data, if nearly all of that data is gone.
+	FullBackup string `json:"fullBackup,omitempty"`
 }
 
 // Subject is the object that has a problem.

@@ -132,8 +132,10 @@ func updateRules(condition string) []rule {
 		{condition: condition, reason: v1alpha1.ReasonAgentTooOld, severity: Critical, remedy: "Ask the host to upgrade, and then restart the guest", command: "restart NAME"},
 		{condition: condition, reason: v1alpha1.ReasonSecretMissing, severity: Warning, remedy: "Create the Secret, and allow the controller to read it"},
 		{condition: condition, reason: v1alpha1.ReasonConnectionFailed, severity: Critical, remedy: "Remove the cause, and the guest tries again"},
+		{condition: condition, reason: v1alpha1.ReasonSecretHookFailed, severity: Critical,
+			remedy: "Log in, and run the hook to see its output. It is retried until it succeeds", command: "ssh NAME"},
 		{condition: condition, status: isFalse, after: time.Minute, severity: Critical,
-			remedy: "Check that the guest answers and has free disk space, and that no key of its Secret starts with a dot", command: "ssh NAME"},
+			remedy: "Check that the guest answers and has free disk space", command: "ssh NAME"},
 	}
 }
 

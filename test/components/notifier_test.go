@@ -3,6 +3,7 @@ package components
 import (
 	"errors"
 	"fmt"
+	"k8s.io/apimachinery/pkg/types"
 	"slices"
 	"strings"
 	"testing"
@@ -27,13 +28,7 @@ func TestFailedDeliveryAndOutage(t *testing.T) {
 	d, inbox, pings := testdev.Start(t, testdev.Options{}), testreceiver.Start(t), testreceiver.Start(t)
 	api, err := client.New(d.Config)
 	require.NoError(t, err)
-	_, err = d.Hosting.ComputeOffers().Create(t.Context(), &hosting.ComputeOffer{
-		ObjectMeta: metav1.ObjectMeta{Name: "spare"},
-		Spec: hosting.ComputeOfferSpec{
-			RepoRef: hosting.RepoReference{Name: "default"}, Provider: "local", Images: []hosting.OfferedImage{{Name: "host"}}, Requesters: []string{d.PDS.DID},
-		},
-	}, metav1.CreateOptions{})
-	require.NoError(t, err)
+	createUnpublishedOffer(t, d)
 	to := notifier.Receivers{URLFile: inbox.URLFile, PingURLFile: pings.URLFile}
 	c, stop := testreceiver.RunNotifier(t, d.Config, to)
 	reasons := func() (list []string) {
@@ -96,4 +91,38 @@ func warnings(t *testing.T) int {
 		}
 	}
 	return -1
+}
+
+func TestEndIsReportedAfterARestart(t *testing.T) {
+	d, inbox, pings := testdev.Start(t, testdev.Options{}), testreceiver.Start(t), testreceiver.Start(t)
+	createUnpublishedOffer(t, d)
+	to := notifier.Receivers{URLFile: inbox.URLFile, PingURLFile: pings.URLFile}
+	c, stop := testreceiver.RunNotifier(t, d.Config, to)
+	for range 3 { // Uptime Kuma allows only one second beyond its period.
+		c.Pass(t, 4*time.Minute+30*time.Second)
+		require.NotEmpty(t, pings.Take())
+	}
+	require.Contains(t, strings.Join(inbox.Take(), ""), "computeoffer/spare: NotPublished")
+	stop()
+
+	_, err := d.Hosting.ComputeOffers().Patch(t.Context(), "spare", types.MergePatchType, []byte(`{"metadata": {"finalizers": null}}`), metav1.PatchOptions{})
+	require.NoError(t, err)
+	require.NoError(t, d.Hosting.ComputeOffers().Delete(t.Context(), "spare", metav1.DeleteOptions{}))
+	for _, want := range []string{"Nothing needs attention.\n\nEnded: computeoffer/spare: NotPublished", ""} {
+		c, stop = testreceiver.RunNotifier(t, d.Config, to)
+		c.Pass(t, 10*time.Minute)
+		stop()
+		_, text, _ := strings.Cut(strings.Join(inbox.Take(), ""), ": ")
+		require.Equal(t, want, text)
+	}
+}
+
+func createUnpublishedOffer(t *testing.T, d *testdev.Dev) {
+	_, err := d.Hosting.ComputeOffers().Create(t.Context(), &hosting.ComputeOffer{
+		ObjectMeta: metav1.ObjectMeta{Name: "spare"},
+		Spec: hosting.ComputeOfferSpec{
+			RepoRef: hosting.RepoReference{Name: "default"}, Provider: "local", Images: []hosting.OfferedImage{{Name: "host"}}, Requesters: []string{d.PDS.DID},
+		},
+	}, metav1.CreateOptions{})
+	require.NoError(t, err)
 }

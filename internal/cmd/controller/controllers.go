@@ -94,7 +94,7 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 	fs.BoolVar(&m.AllowPrivatePDS, "allow-private-pds", m.AllowPrivatePDS,
 		"requester, bidder: also read accounts from PDSes at loopback, link-local and private addresses.")
 	fs.StringVar(&m.Events, "market-events", m.Events, "requester, bidder: URL of a Jetstream that reports the writes of all "+
-		"accounts, such as https://jetstream2.us-east.bsky.network. Required if you use * to allow any account.")
+		"accounts, such as https://jetstream.us-east.bsky.network. Required if you use * to allow any account.")
 	fs.BoolVar(&m.DisablePublicJetstream, "disable-public-jetstream", m.DisablePublicJetstream, "requester, bidder: never connect to "+
 		events.PublicJetstream+". By default, it is used to follow accounts on a busy PDS at a public address, unless --market-events is set.")
 	fs.StringVar(&m.PLCURL, "plc-url", m.PLCURL, "requester, bidder: URL of the did:plc directory. Defaults to https://plc.directory.")

@@ -34,6 +34,8 @@ const (
 type PDSInfo struct {
 	// URL is the base URL of the PDS.
 	URL string `json:"url"`
+	// Entryway is the value of --pds, if that server only logs users in, as bsky.social does.
+	Entryway string `json:"entryway,omitempty"`
 	// DID and Handle identify the account.
 	DID    string `json:"did"`
 	Handle string `json:"handle,omitempty"`
@@ -151,15 +153,16 @@ func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
 	previous := previousPDS(o.DataDir, p.URL)
 	saved, err := credentials.NewDirectory(installation.CredentialsDir(o.DataDir)).Get(ctx, workspaces.Default, installation.RepoName)
 	if err == nil && saved.Password == p.creds.Password && o.Identifier == cmp.Or(previous.Handle, previous.DID) {
-		p.DID = previous.DID
+		p.continueFrom(previous)
 		return nil
 	}
 	client, err := atproto.Login(ctx, p.URL, p.creds, atproto.LoginOptions{AllowPrivate: true, TrustPDS: trust, PLCURL: o.PLC})
 	switch {
 	case err == nil:
 		p.DID = client.DID()
+		return p.leaveEntryway(ctx, client)
 	case errors.Is(err, atproto.ErrUnavailable) && previous.DID != "":
-		p.DID = previous.DID
+		p.continueFrom(previous)
 	case errors.Is(err, atproto.ErrUnauthorized):
 		return fmt.Errorf("%w; --password-file must contain the password or an app password of --identifier", err)
 	default:
@@ -168,11 +171,29 @@ func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
 	return nil
 }
 
+func (p *pds) continueFrom(previous PDSInfo) {
+	p.DID, p.URL, p.Entryway = previous.DID, previous.URL, previous.Entryway
+}
+
+// leaveEntryway switches to the PDS in the account's DID document, if the client's server refuses to serve the repository.
+func (p *pds) leaveEntryway(ctx context.Context, client *atproto.Client) error {
+	if _, err := client.LatestCommit(ctx); !errors.Is(err, atproto.ErrUnauthorized) {
+		return nil // The AtprotoRepo reports any other failure.
+	}
+	id, err := (&atproto.DIDResolver{PLCURL: p.plc, HTTP: pdsnet.NewHTTPClient(true)}).Resolve(ctx, p.DID)
+	if err != nil {
+		return fmt.Errorf("--pds %s accepts the password, but does not serve the repository: specify the PDS in the account's DID document, which cannot be read: %w", p.URL, err)
+	}
+	p.Entryway = p.URL
+	p.URL, err = pdsnet.NormalizeHost(id.PDSEndpoint())
+	return err
+}
+
 // previousPDS returns the account that the dev server used at this PDS during its previous run. It
 // returns the zero value if there is no such account.
 func previousPDS(dataDir, host string) PDSInfo {
 	var info PDSInfo
-	if b, err := os.ReadFile(filepath.Join(dataDir, "pds.json")); err != nil || json.Unmarshal(b, &info) != nil || info.URL != host {
+	if b, err := os.ReadFile(filepath.Join(dataDir, "pds.json")); err != nil || json.Unmarshal(b, &info) != nil || info.URL != host && info.Entryway != host {
 		return PDSInfo{}
 	}
 	return info

@@ -50,4 +50,11 @@ func TestSecretsWithKubectl(t *testing.T) {
 		k.RunIn(t, manifest("stringData: {key: "+value+"}"), "apply", "--server-side", "-f", "-")
 		require.Equal(t, value, content(dir, "vault", "key"))
 	}
+
+	k.RunIn(t, manifest("stringData: {other: one}"), "apply", "-f", "-")
+	k.RunIn(t, manifest("stringData: {other: two, .npmrc: three}"), "apply", "--server-side", "-f", "-")
+	for _, name := range []string{".env", ".other.swp", "other~", "#other#"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "vault", name), nil, 0o600))
+	}
+	require.Equal(t, ".env .npmrc key other ", k.Run(t, "get", "secret", "vault", "-n", "prod", "-o", "go-template={{range $key, $_ := .data}}{{$key}} {{end}}"))
 }

@@ -88,6 +88,15 @@ func (f *factory) guest(ctx context.Context, args []string) (*client.Client, cli
 	return contracts, g, err
 }
 
+// addressed chooses between the two guests of a move, and says which one it has chosen.
+func (f *factory) addressed(ctx context.Context, contracts *client.Client, g client.GuestRef, forLog bool) client.GuestRef {
+	g, choice := contracts.Addressed(ctx, g, forLog)
+	if choice != "" {
+		fmt.Fprintln(f.warnings, choice)
+	}
+	return g
+}
+
 // reportSlowServer prints a warning unless the caller calls the returned function in time.
 func (f *factory) reportSlowServer() (stop func()) {
 	printed := make(chan struct{})

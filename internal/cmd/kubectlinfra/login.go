@@ -86,6 +86,10 @@ func newLogin(f *factory, s Streams) *cobra.Command {
 // saveSessionFile atomically writes a session to a file. If session is nil, it only checks that the
 // file can be written.
 func saveSessionFile(path string, session []byte) error {
+	path, err := atomicfile.Target(path)
+	if err != nil {
+		return err
+	}
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", path)
 	}

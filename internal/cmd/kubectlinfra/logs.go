@@ -33,6 +33,7 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 			if printed, err := f.printPreparationLog(cmd.Context(), s, c, g, follow); printed || err != nil {
 				return err
 			}
+			g = f.addressed(cmd.Context(), c, g, true)
 			declared, ok := g.(client.DeclaredGuest)
 			waited := follow && ok && declared.Deployment.AwaitsGuest(declared.Contract)
 			if follow {

@@ -118,7 +118,7 @@ func (f *factory) withLogin(ctx context.Context, args []string, do func(*sshLogi
 	if declared, ok := g.(client.DeclaredGuest); ok && !declared.Exists() {
 		return fmt.Errorf("%w; to run a command, put -- before it", client.NoSuchContract(declared.Deployment, strconv.Quote(declared.Contract)))
 	}
-	return loggedIn(ctx, c, g, func(l *sshLogin) error {
+	return loggedIn(ctx, c, f.addressed(ctx, c, g, false), func(l *sshLogin) error {
 		l.User = cmp.Or(user, l.User)
 		if l.Notice != "" {
 			fmt.Fprintf(f.warnings, "Warning: %s: %s\n", g, l.Notice)

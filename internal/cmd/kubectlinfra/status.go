@@ -122,7 +122,7 @@ func (o *statusOptions) selected(w *problem.Workspace, subjects []problem.Subjec
 }
 
 func (o *statusOptions) dismissLosses(ctx context.Context, c *client.Client, w *problem.Workspace, subjects []problem.Subject) error {
-	losses := slices.DeleteFunc(o.selected(w, subjects), func(p problem.Problem) bool { return p.LostAward == "" })
+	losses := slices.DeleteFunc(o.selected(w, subjects), func(p problem.Problem) bool { return !p.Dismissible() })
 	if len(losses) == 0 {
 		fmt.Fprintln(o.Err, "There is no loss to dismiss. Other problems end when you remove their cause.")
 	}

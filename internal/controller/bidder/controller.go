@@ -255,12 +255,14 @@ func (c *Controller) follow(offer Key, dids []string) {
 // followEverybody enqueues the requests of all accounts for an offer.
 func (c *Controller) followEverybody(ctx context.Context, offer Key) {
 	c.network.FollowEverybody(ctx, func(did string, changed atproto.Key) {
-		if did != "" {
+		if changed.RKey != "" {
 			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: did, RKey: changed.RKey})
 			return
 		}
 		for _, d := range c.api.Guests(offer) { // a release may have been missed
-			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: d.Spec.Tenant})
+			if did == "" || did == d.Spec.Tenant {
+				c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: d.Spec.Tenant})
+			}
 		}
 	}, lexicons.MarketRFP, lexicons.MarketAward)
 }

@@ -10,7 +10,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/cookiejar"
 	"net/url"
+	"strings"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/client"
@@ -20,6 +22,7 @@ import (
 const (
 	defaultTimeoutSeconds = 5
 	maxHeaderBytes        = 64 << 10
+	maxRedirects          = 10
 )
 
 // Guest is a connection to a guest. [client.Client] documents its methods.
@@ -80,7 +83,7 @@ func connect(ctx context.Context, guest Guest, check *v1alpha1.TCPSocketCheck) e
 	return conn.Close()
 }
 
-// get reads only the response's headers.
+// get follows the redirects that stay on the checked server, as a browser would.
 func get(ctx context.Context, guest Guest, check *v1alpha1.HTTPGetCheck) error {
 	address := fmt.Sprintf("%s://localhost:%d%s", cmp.Or(check.Scheme, "http"), check.Port, check.Path)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
@@ -96,39 +99,69 @@ func get(ctx context.Context, guest Guest, check *v1alpha1.HTTPGetCheck) error {
 		}
 	}
 	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
-	conn, err := guest.DialPort(ctx, int(check.Port))
+	request.URL.Host = request.Host
+	cookies, _ := cookiejar.New(nil) // it never fails
+	for redirects := 0; redirects <= maxRedirects; redirects++ {
+		response, err := fetch(ctx, guest, check.Port, request, cookies) //nolint:bodyclose // the connection is closed
+		if err != nil {
+			return err
+		}
+		code := response.StatusCode
+		if asksForLogin := code == http.StatusUnauthorized || code == http.StatusForbidden; asksForLogin && redirects > 0 {
+			return nil
+		}
+		if code >= http.StatusBadRequest {
+			return fmt.Errorf("HTTP status %d", code)
+		}
+		next, err := response.Location()
+		if code < http.StatusMultipleChoices || err != nil || origin(next) != origin(request.URL) {
+			return nil //nolint:nilerr // a redirect without a valid location leads elsewhere
+		}
+		request.URL = next
+	}
+	return errRedirects
+}
+
+func origin(u *url.URL) [3]string {
+	return [3]string{u.Scheme, strings.ToLower(u.Hostname()), cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])}
+}
+
+// fetch sends a request on a new connection, and reads only the response's headers.
+func fetch(ctx context.Context, guest Guest, port int32, request *http.Request, cookies http.CookieJar) (*http.Response, error) {
+	request = request.Clone(ctx)
+	for _, cookie := range cookies.Cookies(request.URL) {
+		request.AddCookie(cookie)
+	}
+	conn, err := guest.DialPort(ctx, int(port))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer conn.Close() //nolint:errcheck // the result is known
 	if request.URL.Scheme == "https" {
-		name := (&url.URL{Host: request.Host}).Hostname()
-		conn = tls.Client(conn, &tls.Config{ServerName: name, InsecureSkipVerify: true}) //nolint:gosec // SSH has authenticated the guest
+		conn = tls.Client(conn, &tls.Config{ServerName: request.URL.Hostname(), InsecureSkipVerify: true}) //nolint:gosec // SSH has authenticated the guest
 	}
-	result := make(chan error, 1)
-	go func() { result <- exchange(conn, request) }() // returns when the connection is closed
+	result := make(chan *http.Response, 1)
+	go func() { result <- exchange(conn, request) }() //nolint:bodyclose // it returns when the connection is closed
 	select {
-	case err := <-result:
-		return err
+	case response := <-result:
+		if response == nil {
+			return nil, errNoResponse
+		}
+		cookies.SetCookies(request.URL, response.Cookies())
+		return response, nil
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
 }
 
-// exchange does not use an http.Transport, which logs what a server sends out of turn.
-func exchange(conn net.Conn, request *http.Request) error {
+// exchange returns nil unless the response is valid. It does not use an http.Transport, which logs what a server sends out of turn.
+func exchange(conn net.Conn, request *http.Request) *http.Response {
 	request.Close = true
 	_ = request.Write(conn) // a server may answer without reading the request
 	headers := bufio.NewReader(io.LimitReader(conn, maxHeaderBytes))
 	for {
-		response, err := http.ReadResponse(headers, request) //nolint:bodyclose // closing the body would read it
-		switch {
-		case err != nil:
-			return errNoResponse
-		case response.StatusCode >= http.StatusBadRequest:
-			return fmt.Errorf("HTTP status %d", response.StatusCode)
-		case response.StatusCode >= http.StatusOK:
-			return nil
+		if response, err := http.ReadResponse(headers, request); err != nil || response.StatusCode >= http.StatusOK {
+			return response
 		}
 	}
 }

@@ -45,7 +45,7 @@ type Controller struct {
 	factory    framework.InformerFactory
 	informer   cache.SharedIndexInformer
 	runner     *framework.Runner[key]
-	reconciler *reconciler
+	reconciler *Reconciler
 }
 
 // New returns a Controller. It does not contact the server.
@@ -64,7 +64,7 @@ func New(config Config) (*Controller, error) {
 		factory: factory, informer: factory.Socialweb().V1alpha1().ComputeContracts().Informer(),
 		runner: framework.NewRunner[key]("infra_check", 0, clock.RealClock{}),
 	}
-	c.reconciler = &reconciler{environment: c, locks: config.Locks, enqueue: c.runner.Queue.Add}
+	c.reconciler = NewReconciler(c, monitorsWith(c.dial, config.Locks, c.runner.Queue.Add), clock.RealClock{})
 	return c, nil
 }
 
@@ -77,7 +77,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	return c.runner.Run(klog.NewContext(ctx, klog.FromContext(ctx).WithName(fieldManager)), &framework.Loop[key]{
 		Factories: []framework.InformerFactory{c.factory},
 		Watches:   []framework.Watch{framework.OnChange(c.informer, c.changed)},
-		Reconcile: c.reconciler.reconcile,
+		Reconcile: c.reconciler.Reconcile,
 	})
 }
 
@@ -107,11 +107,13 @@ func trim(o any) (any, error) {
 	return o, nil
 }
 
-func (c *Controller) contract(k key) *v1alpha1.ComputeContract {
+// Contract implements Environment.
+func (c *Controller) Contract(k key) *v1alpha1.ComputeContract {
 	return framework.Get[*v1alpha1.ComputeContract](c.informer, cache.ObjectName(k).String())
 }
 
-func (c *Controller) updateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
+// UpdateStatus implements Environment.
+func (c *Controller) UpdateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
 	return c.login.Contracts.UpdateContractStatus(ctx, cc, fieldManager)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"k8s.io/client-go/tools/cache"
 	"slices"
 	"sync"
 	"time"
@@ -23,24 +24,26 @@ const (
 	loginGrace = time.Minute
 )
 
-type verdict int
+// Verdict is what the attempts of a check have shown so far.
+type Verdict int
 
+// These are the verdicts.
 const (
-	undecided verdict = iota
-	passing
-	failing
+	Undecided Verdict = iota
+	Passing
+	Failing
 )
 
-// result is the state of one check.
-type result struct {
-	verdict verdict
-	// failure describes the last failed attempt. It is empty while the check is passing.
-	failure string
+// Result is the state of one check.
+type Result struct {
+	Verdict Verdict
+	// Failure describes the last failed attempt. It is empty while the check is passing.
+	Failure string
 }
 
 // tally applies a check's thresholds to its attempts.
 type tally struct {
-	result
+	Result
 	successes, failures int32
 }
 
@@ -48,16 +51,16 @@ func (t *tally) count(check *v1alpha1.Check, err error) {
 	if err == nil {
 		t.successes, t.failures = t.successes+1, 0
 		if t.successes >= check.SuccessThreshold {
-			t.result = result{verdict: passing}
+			t.Result = Result{Verdict: Passing}
 		}
 		return
 	}
 	t.successes, t.failures = 0, t.failures+1
 	if t.failures >= cmp.Or(check.FailureThreshold, defaultFailureThreshold) {
-		t.verdict = failing
+		t.Verdict = Failing
 	}
-	if t.verdict != passing {
-		t.failure = err.Error()
+	if t.Verdict != Passing {
+		t.Failure = err.Error()
 	}
 }
 
@@ -68,14 +71,25 @@ type monitor struct {
 	locks      *guestlock.Table
 	// changed is called after a result has changed.
 	changed func()
-	// stop kills the running commands, logs out and releases the guest's lock.
-	stop func()
+	stop    func()
 
 	mu            sync.Mutex
-	checks, ports []result
+	checks, ports []Result
 }
 
-// start starts the goroutines. The argument startingSince is zero if the guest has passed its checks before.
+// monitorsWith returns Monitors that log in with dial.
+func monitorsWith(dial func(context.Context, *v1alpha1.ComputeContract) (Guest, error), locks *guestlock.Table, enqueue func(key)) Monitors {
+	return func(ctx context.Context, c *v1alpha1.ComputeContract, startingSince time.Time) Monitor {
+		m := &monitor{plan: planFor(c), locks: locks, changed: func() { enqueue(key(cache.MetaObjectToName(c))) }}
+		m.connection.dial = func(ctx context.Context) (Guest, error) { return dial(ctx, c) }
+		m.start(ctx, startingSince)
+		return m
+	}
+}
+
+// Stop kills the running commands, logs out and releases the guest's lock.
+func (m *monitor) Stop() { m.stop() }
+
 func (m *monitor) start(ctx context.Context, startingSince time.Time) {
 	ctx, cancel := context.WithCancel(ctx)
 	release := m.locks.HoldForChecks(m.plan.uid)
@@ -86,7 +100,7 @@ func (m *monitor) start(ctx context.Context, startingSince time.Time) {
 		m.connection.close()
 		release()
 	}
-	m.checks, m.ports = make([]result, len(m.plan.checks)), make([]result, len(m.plan.ports))
+	m.checks, m.ports = make([]Result, len(m.plan.checks)), make([]Result, len(m.plan.ports))
 	for i := range m.plan.checks {
 		running.Go(func() { m.runCheck(ctx, i, startingSince) })
 	}
@@ -116,8 +130,8 @@ func (m *monitor) runCheck(ctx context.Context, i int, startingSince time.Time) 
 			continue
 		}
 		t.count(check, err)
-		m.publish(&m.checks[i], t.result)
-		starting = starting && t.verdict != passing
+		m.publish(&m.checks[i], t.Result)
+		starting = starting && t.Verdict != Passing
 		if !starting && !errors.Is(err, errDisconnected) {
 			next = began.Add(seconds(cmp.Or(check.PeriodSeconds, defaultPeriodSeconds)))
 		}
@@ -144,7 +158,7 @@ func (m *monitor) watchPort(ctx context.Context, i int) {
 		next = time.Now().Add(seconds(defaultPeriodSeconds))
 		if err := m.attempt(ctx, check); err == nil || errors.Is(err, errRefused) {
 			t.count(check, err)
-			m.publish(&m.ports[i], t.result)
+			m.publish(&m.ports[i], t.Result)
 		}
 	}
 }
@@ -157,7 +171,7 @@ func (m *monitor) attempt(ctx context.Context, check *v1alpha1.Check) error {
 	return Attempt(ctx, guest, check)
 }
 
-func (m *monitor) publish(slot *result, r result) {
+func (m *monitor) publish(slot *Result, r Result) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if *slot != r {
@@ -166,7 +180,8 @@ func (m *monitor) publish(slot *result, r result) {
 	}
 }
 
-func (m *monitor) results() (checks, ports []result) {
+// Results implements Monitor.
+func (m *monitor) Results() (checks, ports []Result) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Clone(m.checks), slices.Clone(m.ports)

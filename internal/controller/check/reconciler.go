@@ -9,9 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
-	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/util/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -19,24 +19,42 @@ import (
 // The delay between two writes that change only the message of Healthy doubles within these limits.
 const minMessageDelay, maxMessageDelay = time.Second, time.Hour
 
-type environment interface {
-	// contract reads from a cache. It returns nil if the contract does not exist.
-	contract(k key) *v1alpha1.ComputeContract
-	updateStatus(ctx context.Context, c *v1alpha1.ComputeContract) error
-	dial(ctx context.Context, c *v1alpha1.ComputeContract) (Guest, error)
+// Environment gives a Reconciler access to the API server.
+type Environment interface {
+	// Contract reads from a cache. It returns nil if the contract does not exist.
+	Contract(k key) *v1alpha1.ComputeContract
+	UpdateStatus(ctx context.Context, c *v1alpha1.ComputeContract) error
 }
 
-type reconciler struct {
-	environment
-	locks    *guestlock.Table
-	enqueue  func(key)
+// Monitor runs the checks of one guest, and watches the ports of its routes.
+type Monitor interface {
+	// Results returns one result for each check, and one for each port.
+	Results() (checks, ports []Result)
+	Stop()
+}
+
+// Monitors starts a Monitor, which enqueues the contract whenever a result changes. The argument startingSince
+// is zero if the guest has passed its checks before.
+type Monitors func(ctx context.Context, c *v1alpha1.ComputeContract, startingSince time.Time) Monitor
+
+// Reconciler stores the results of checks. It may reconcile different keys concurrently.
+type Reconciler struct {
+	Environment
+	monitors Monitors
+	clock    clock.PassiveClock
 	memories sync.Map // key → *memory, which only the key's reconcile uses
+}
+
+// NewReconciler returns a Reconciler.
+func NewReconciler(env Environment, monitors Monitors, clk clock.PassiveClock) *Reconciler {
+	return &Reconciler{Environment: env, monitors: monitors, clock: clk}
 }
 
 // memory is what the controller knows about a guest in addition to its status.
 type memory struct {
 	// monitor is nil while no checks may run.
-	monitor *monitor
+	monitor Monitor
+	plan    *plan
 	// interrupted is true from a stop or a fence until the status shows that the checks have started over.
 	interrupted  bool
 	writtenAt    time.Time
@@ -45,13 +63,13 @@ type memory struct {
 
 func (m *memory) stopMonitor() {
 	if m.monitor != nil {
-		m.monitor.stop()
+		m.monitor.Stop()
 		m.monitor = nil
 	}
 }
 
 // stop stops all monitors. No reconcile may be running.
-func (r *reconciler) stop() {
+func (r *Reconciler) stop() {
 	var stopping sync.WaitGroup
 	for _, m := range r.memories.Range {
 		stopping.Go(m.(*memory).stopMonitor)
@@ -59,16 +77,17 @@ func (r *reconciler) stop() {
 	stopping.Wait()
 }
 
-func (r *reconciler) reconcile(ctx context.Context, k key) (time.Time, error) {
+// Reconcile starts or stops the contract's monitor, and returns the time of the next reconcile, or zero.
+func (r *Reconciler) Reconcile(ctx context.Context, k key) (time.Time, error) {
 	found, _ := r.memories.LoadOrStore(k, &memory{})
-	m, c := found.(*memory), r.contract(k)
+	m, c := found.(*memory), r.Contract(k)
 	if c == nil || !relevant(c) || !keepsGuest(c) {
 		m.stopMonitor()
 		r.memories.Delete(k)
 		return time.Time{}, nil
 	}
 	p := planFor(c)
-	if m.monitor != nil && !reflect.DeepEqual(m.monitor.plan, p) {
+	if m.monitor != nil && !reflect.DeepEqual(m.plan, p) {
 		m.stopMonitor()
 	}
 	next := c.DeepCopy()
@@ -83,9 +102,7 @@ func (r *reconciler) reconcile(ctx context.Context, k key) (time.Time, error) {
 		return time.Time{}, r.save(ctx, c, next)
 	}
 	if m.monitor == nil {
-		m.monitor = &monitor{plan: p, locks: r.locks, changed: func() { r.enqueue(k) }}
-		m.monitor.connection.dial = func(ctx context.Context) (Guest, error) { return r.dial(ctx, c) }
-		m.monitor.start(context.WithoutCancel(ctx), startingSince(next))
+		m.monitor, m.plan = r.monitors(context.WithoutCancel(ctx), c, startingSince(next)), p
 	}
 	return r.report(ctx, m, c, next)
 }
@@ -104,10 +121,10 @@ func startingSince(c *v1alpha1.ComputeContract) time.Time {
 
 // report adds the monitor's results to next, and stores it. It postpones a change of only the message,
 // so that a guest cannot cause a write with each answer.
-func (r *reconciler) report(ctx context.Context, m *memory, stored, next *v1alpha1.ComputeContract) (requeueAt time.Time, err error) {
-	checks, ports := m.monitor.results()
+func (r *Reconciler) report(ctx context.Context, m *memory, stored, next *v1alpha1.ComputeContract) (requeueAt time.Time, err error) {
+	checks, ports := m.monitor.Results()
 	reportChecks(next, checks)
-	reportPorts(next, m.monitor.plan.ports, ports)
+	reportPorts(next, m.plan.ports, ports)
 	was := meta.FindStatusCondition(stored.Status.Conditions, v1alpha1.ConditionHealthy)
 	is := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionHealthy)
 	writtenAt, delay := m.writtenAt, m.messageDelay
@@ -117,10 +134,10 @@ func (r *reconciler) report(ctx context.Context, m *memory, stored, next *v1alph
 	case was.Status != is.Status || !was.LastTransitionTime.Equal(&is.LastTransitionTime):
 		delay = 0
 	case was.Message == is.Message:
-	case time.Now().Before(due):
+	case r.clock.Now().Before(due):
 		*is, requeueAt = *was, due
 	default:
-		writtenAt, delay = time.Now(), min(max(2*delay, minMessageDelay), maxMessageDelay)
+		writtenAt, delay = r.clock.Now(), min(max(2*delay, minMessageDelay), maxMessageDelay)
 	}
 	if err := r.save(ctx, stored, next); err != nil {
 		return time.Time{}, err
@@ -129,9 +146,9 @@ func (r *reconciler) report(ctx context.Context, m *memory, stored, next *v1alph
 	return requeueAt, nil
 }
 
-func (r *reconciler) save(ctx context.Context, stored, next *v1alpha1.ComputeContract) error {
+func (r *Reconciler) save(ctx context.Context, stored, next *v1alpha1.ComputeContract) error {
 	if equality.Semantic.DeepEqual(stored.Status, next.Status) {
 		return nil
 	}
-	return framework.IgnoreGone(r.updateStatus(ctx, next))
+	return framework.IgnoreGone(r.UpdateStatus(ctx, next))
 }

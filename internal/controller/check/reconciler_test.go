@@ -196,3 +196,23 @@ func TestClosedPortOfARoute(t *testing.T) {
 		require.Empty(t, reasonAfter(0))
 	})
 }
+
+func TestFailureOutlastsARestart(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.stored.Annotations = map[string]string{v1alpha1.AnnotationRoutePorts: "8080"}
+		w.after(time.Minute, metav1.ConditionTrue)
+		w.exitCode, w.portClosed = 1, true
+		failed := w.after(time.Hour, metav1.ConditionFalse)
+
+		w.stored.Spec.RestartToken = "again"
+		w.after(time.Minute, metav1.ConditionUnknown)
+		require.Equal(t, v1alpha1.ReasonPortClosed, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
+		w.stored.Status.Attempt.Power = new(w.stored.Spec.Power())
+		w.after(time.Hour, metav1.ConditionUnknown)
+		require.Equal(t, &failed.LastTransitionTime, w.stored.Status.UnhealthySince)
+
+		w.exitCode = 0
+		w.after(time.Minute, metav1.ConditionTrue)
+		require.Nil(t, w.stored.Status.UnhealthySince)
+	})
+}

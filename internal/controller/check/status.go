@@ -17,6 +17,7 @@ import (
 
 // startOver discards the result of the checks.
 func startOver(c *v1alpha1.ComputeContract) {
+	rememberFailure(c)
 	meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionHealthy)
 	c.Status.ChecksDigest = ""
 	if pending := compute.Health(c); pending != nil {
@@ -25,27 +26,42 @@ func startOver(c *v1alpha1.ComputeContract) {
 	}
 }
 
-// reportInterruption withdraws the results, so that the guest is not Ready at the moment it runs again.
+// rememberFailure keeps a failure in the status, although its result is about to be withdrawn.
+func rememberFailure(c *v1alpha1.ComputeContract) {
+	if len(c.Spec.Checks) == 0 {
+		c.Status.UnhealthySince = nil
+	} else if failed := compute.Condition(c, v1alpha1.ConditionHealthy, metav1.ConditionFalse); failed != nil {
+		c.Status.UnhealthySince = new(failed.LastTransitionTime)
+	}
+}
+
+// reportInterruption withdraws the results, so that the guest is not Ready at the moment it runs again. A
+// failure is forgotten only if the owner has stopped the guest.
 func reportInterruption(c *v1alpha1.ComputeContract) {
-	meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
+	rememberFailure(c)
+	if c.Spec.PowerState == v1alpha1.PowerStopped {
+		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
+		c.Status.UnhealthySince = nil
+	}
 	if len(c.Spec.Checks) > 0 {
 		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, "the checks start when the guest runs again")
 	}
 }
 
 // reportChecks leaves the condition unchanged while the results are incomplete.
-func reportChecks(c *v1alpha1.ComputeContract, results []result) {
+func reportChecks(c *v1alpha1.ComputeContract, results []Result) {
 	starting := !startingSince(c).IsZero()
 	var failures []string
 	for i, r := range results {
-		if r.verdict == failing || starting && r.failure != "" {
-			failures = append(failures, fmt.Sprintf("check %d (%s): %s", i+1, printable.Line(describe(&c.Spec.Checks[i])), r.failure))
+		if r.Verdict == Failing || starting && r.Failure != "" {
+			failures = append(failures, fmt.Sprintf("check %d (%s): %s", i+1, printable.Line(describe(&c.Spec.Checks[i])), r.Failure))
 		}
 	}
 	switch message := strings.Join(failures[:min(len(failures), maxFailuresShown)], "; "); {
 	case len(results) == 0:
 	case allPass(results):
 		setHealthy(c, metav1.ConditionTrue, v1alpha1.ReasonChecksPassed, "")
+		c.Status.UnhealthySince = nil
 	case message == "":
 	case starting:
 		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, message)
@@ -54,8 +70,8 @@ func reportChecks(c *v1alpha1.ComputeContract, results []result) {
 	}
 }
 
-func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []result) {
-	if i := slices.IndexFunc(results, func(r result) bool { return r.verdict == failing }); i >= 0 {
+func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []Result) {
+	if i := slices.IndexFunc(results, func(r Result) bool { return r.Verdict == Failing }); i >= 0 {
 		meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
 			Type: v1alpha1.ConditionRoutesOpen, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonPortClosed,
 			Message: fmt.Sprintf("a route leads to port %d, but nothing listens there on the guest's loopback interface", ports[i]),
@@ -65,8 +81,8 @@ func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []result) {
 	}
 }
 
-func allPass(results []result) bool {
-	return !slices.ContainsFunc(results, func(r result) bool { return r.verdict != passing })
+func allPass(results []Result) bool {
+	return !slices.ContainsFunc(results, func(r Result) bool { return r.Verdict != Passing })
 }
 
 // setHealthy sets no observedGeneration. The digest has that purpose, and survives unrelated edits.

@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"k8s.io/utils/clock"
 	"net"
 	"sync"
 	"testing"
@@ -22,7 +23,7 @@ import (
 // world is an API server with one contract, and that contract's guest. It runs on synctest's fake clock.
 type world struct {
 	t          *testing.T
-	reconciler *reconciler
+	reconciler *Reconciler
 	locks      guestlock.Table
 	events     chan struct{}
 	stored     *v1alpha1.ComputeContract
@@ -57,7 +58,7 @@ func (w *world) restart() {
 	if w.reconciler != nil {
 		w.reconciler.stop()
 	}
-	w.reconciler = &reconciler{environment: w, locks: &w.locks, enqueue: w.enqueue}
+	w.reconciler = NewReconciler(w, monitorsWith(w.dial, &w.locks, w.enqueue), clock.RealClock{})
 }
 
 func (w *world) enqueue(key) {
@@ -73,7 +74,7 @@ func (w *world) pass(d time.Duration) {
 	defer w.mu.Lock()
 	for end := time.After(d + time.Millisecond); ; {
 		var requeue <-chan time.Time
-		if at, err := w.reconciler.reconcile(w.t.Context(), key{}); err != nil {
+		if at, err := w.reconciler.Reconcile(w.t.Context(), key{}); err != nil {
 			requeue = time.After(time.Second)
 		} else if !at.IsZero() {
 			requeue = time.After(time.Until(at))
@@ -96,9 +97,9 @@ func (w *world) after(d time.Duration, want metav1.ConditionStatus) metav1.Condi
 	return *health
 }
 
-func (w *world) contract(key) *v1alpha1.ComputeContract { return w.stored.DeepCopy() }
+func (w *world) Contract(key) *v1alpha1.ComputeContract { return w.stored.DeepCopy() }
 
-func (w *world) updateStatus(_ context.Context, c *v1alpha1.ComputeContract) error {
+func (w *world) UpdateStatus(_ context.Context, c *v1alpha1.ComputeContract) error {
 	if w.apiDown {
 		return errors.New("the API server is down")
 	}

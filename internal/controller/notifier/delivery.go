@@ -82,7 +82,7 @@ func (d *delivery) writeCondition(ctx context.Context, c *client.Client, carrier
 	}
 	for i := range repos.Items {
 		if repo := &repos.Items[i]; d.setCondition(repo, repo.Name == carrier, now) {
-			if _, err := c.API.AtprotoRepos().UpdateStatus(ctx, repo, metav1.UpdateOptions{FieldManager: "infra-notifier"}); err != nil {
+			if _, err := c.API.AtprotoRepos().UpdateStatus(ctx, repo, metav1.UpdateOptions{FieldManager: fieldManager}); err != nil {
 				return err
 			}
 		}

@@ -60,7 +60,8 @@ func encode(text, format string) (body []byte, mediaType string) {
 	if format != FormatJSON {
 		return []byte(text), "text/plain; charset=utf-8"
 	}
-	body, _ = json.Marshal(map[string]string{"text": "```\n" + chatEscaper.Replace(text) + "\n```"}) //nolint:errchkjson // strings can be encoded
+	text = chatEscaper.Replace(text)
+	body, _ = json.Marshal(map[string]string{"text": "```\n" + text + "\n```", "message": text}) //nolint:errchkjson // strings can be encoded
 	return body, "application/json"
 }
 

@@ -1,7 +1,7 @@
 // Package notifier reports the problems of the default workspace: it keeps a gauge, sends messages
 // to one URL, and pings another. It shares nothing with the controllers, so it cannot delay them.
 //
-// The notifier stores only whether a delivery fails. After a restart, it reports the current problems again.
+// The notifier stores whether a delivery fails, and which problems it has reported.
 package notifier
 
 import (
@@ -18,11 +18,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 const (
+	fieldManager  = "infra-notifier"
 	checkInterval = 5 * time.Second
-	pingInterval  = 5 * time.Minute
+	// pingInterval leaves time for slow requests, because a receiver may allow only one second beyond five minutes.
+	pingInterval = 4 * time.Minute
 	// requestTimeout limits a request to a receiver or to the API server.
 	requestTimeout = 10 * time.Second
 )
@@ -45,6 +48,8 @@ type Notifier struct {
 	awake          *awake.Tracker
 	schedule       schedule
 	notify, ping   delivery
+	// stored is this process's part of status.notified.
+	stored []v1alpha1.NotifiedProblem
 }
 
 // New returns a Notifier. It does not read the files with the URLs, whose absence must not stop the controllers.
@@ -93,7 +98,7 @@ func (n *Notifier) Run(ctx context.Context) error {
 	case <-objects.answered:
 	}
 	if n.config.Receivers.URLFile != "" {
-		n.notify.resume(objects.workspace().Repos)
+		n.resume(objects.workspace().Repos)
 	}
 	for {
 		n.check(ctx, objects.workspace())
@@ -121,7 +126,8 @@ func (n *Notifier) check(ctx context.Context, w *problem.Workspace) {
 	problems := problem.List(w, now)
 	setGauge(problems)
 	if to.URLFile != "" {
-		n.sendDue(ctx, accountName(w.Repos), problems, now)
+		n.sendDue(ctx, w, problems, now)
+		n.store(ctx, w.Repos)
 	}
 	if to.PingURLFile != "" && n.ping.due(now) && n.canRead(ctx, w) {
 		n.ping.record(ctx, to.ping(ctx), now, pingInterval)
@@ -132,10 +138,10 @@ func (n *Notifier) check(ctx context.Context, w *problem.Workspace) {
 
 // sendDue sends at most one message. After a failure, it sends one even without news, because only
 // a delivery shows that the failure has ended.
-func (n *Notifier) sendDue(ctx context.Context, account string, problems []problem.Problem, now time.Time) {
+func (n *Notifier) sendDue(ctx context.Context, w *problem.Workspace, problems []problem.Problem, now time.Time) {
 	// A message that arrives would contradict this problem.
 	problems = slices.DeleteFunc(problems, func(p problem.Problem) bool { return p.Reason == problem.ConditionNotifyFailed })
-	to, news := n.config.Receivers, n.schedule.next(problems, now, n.awake.Since())
+	to, news := n.config.Receivers, n.schedule.next(problems, w.Recovered, now, n.awake.Since())
 	if !n.notify.due(now) {
 		return
 	}
@@ -144,7 +150,7 @@ func (n *Notifier) sendDue(ctx context.Context, account string, problems []probl
 		n.notify.record(ctx, err, now, 0)
 		return
 	}
-	heading := account + ": " + problem.Summary(len(problems))
+	heading := accountName(w.Repos) + ": " + problem.Summary(n.schedule.count(problems, news.ended))
 	if n.notify.failure != "" {
 		heading += " Earlier messages could not be delivered."
 	}

@@ -24,7 +24,7 @@ import (
 const (
 	// FormatText is plain text, which ntfy accepts.
 	FormatText = "text"
-	// FormatJSON is an object with the field "text", which Slack-compatible webhooks accept.
+	// FormatJSON is an object with the fields "text" for Slack-compatible webhooks, and "message" for Gotify.
 	FormatJSON = "json"
 )
 

@@ -14,6 +14,8 @@ import (
 type timeline struct {
 	schedule
 	now, wokeAt time.Time
+	// unknown means that no subject is known to be well.
+	unknown bool
 }
 
 func newTimeline() *timeline {
@@ -24,7 +26,7 @@ func newTimeline() *timeline {
 func (l *timeline) pass(d time.Duration, problems ...problem.Problem) (messages []batch) {
 	for range d / checkInterval {
 		l.now = l.now.Add(checkInterval)
-		if b := l.next(problems, l.now, l.wokeAt); !b.empty() {
+		if b := l.next(problems, func(*problem.Problem) bool { return !l.unknown }, l.now, l.wokeAt); !b.empty() {
 			l.sent(b, l.now)
 			messages = append(messages, b)
 		}
@@ -68,7 +70,45 @@ func TestSleepDoesNotCount(t *testing.T) {
 func TestNewReasonIsNoRecovery(t *testing.T) {
 	l, was, is := newTimeline(), fault("db", "Unhealthy"), fault("db", "Unreachable")
 	l.pass(time.Hour, was)
-	require.Equal(t, []batch{{appeared: []problem.Problem{is}, ended: []problem.Problem{was}}}, l.pass(time.Hour, is))
+	l.unknown = true
+	require.Equal(t, []batch{{appeared: []problem.Problem{is}}}, l.pass(time.Hour, is))
+	require.Equal(t, 1, l.count([]problem.Problem{is}, nil))
+	l.unknown = false
+	require.Equal(t, []batch{{ended: []problem.Problem{was, is}}}, l.pass(time.Hour))
+}
+
+func TestUnknownIsNoRecovery(t *testing.T) {
+	l, p := newTimeline(), fault("db", "Down")
+	l.pass(time.Hour, p)
+	l.unknown = true
+	require.Empty(t, l.pass(time.Hour))
+	require.Equal(t, 1, l.count(nil, nil), "another message must not say that nothing needs attention")
+	l.unknown = false
+	require.Empty(t, l.pass(time.Minute))
+	require.Equal(t, []batch{{ended: []problem.Problem{p}}}, l.pass(time.Hour))
+}
+
+func TestServiceThatIsOftenDownIsReportedOnce(t *testing.T) {
+	l, p := newTimeline(), fault("db", "Down")
+	cycle := func() []batch { return append(l.pass(4*time.Minute, p), l.pass(3*time.Minute)...) }
+	require.Empty(t, cycle())
+	require.Equal(t, []batch{{appeared: []problem.Problem{p}}}, cycle())
+	for range 30 {
+		require.Empty(t, cycle())
+	}
+	require.Equal(t, []batch{{ended: []problem.Problem{p}}}, l.pass(10*time.Minute))
+}
+
+func TestResumedProblemEndsOrIsRepeated(t *testing.T) {
+	l, ended, lasting := newTimeline(), fault("db", "Down"), fault("web", "Down")
+	l.resume(ended, l.now)
+	l.resume(lasting, l.now)
+	require.Equal(t, []batch{{ended: []problem.Problem{ended}}, {lasting: []problem.Problem{lasting}}}, l.pass(time.Hour, lasting))
+}
+
+func TestJSONSuitsSlackAndGotify(t *testing.T) {
+	body, _ := encode("db: Down", FormatJSON)
+	require.JSONEq(t, "{\"text\": \"```\\ndb: Down\\n```\", \"message\": \"db: Down\"}", string(body))
 }
 
 func TestDeadlineIsReportedAtOnceAndWhenItWorsens(t *testing.T) {

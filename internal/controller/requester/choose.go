@@ -74,7 +74,8 @@ func (d *decider) choose() {
 	if !d.Now.Before(started.Add(bidWindow)) {
 		d.setProgress(v1alpha1.ReasonNoBid, message)
 		d.a.NoOffering = !d.admitsAnyBidder() && !slices.ContainsFunc(d.namedBidders(), d.mayHaveOffering)
-		d.a.MayBeFull = slices.ContainsFunc(d.namedBidders(), d.mayBeFull)
+		d.a.MayBeFull = slices.ContainsFunc(d.namedBidders(), d.mayBeFull) ||
+			slices.ContainsFunc(considered, func(b v1alpha1.ConsideredBid) bool { return b.Lost == portHeld })
 		d.requeueBy(d.Now.Add(max(outageWait, d.Now.Sub(started)/8))) // an offer may change, or a PDS may recover
 	} else {
 		d.requeueBy(started.Add(bidWindow))
@@ -95,7 +96,11 @@ func (d *decider) evaluate(b Bid) (price market.Price, lost string) {
 	case !market.Same(b.Value.Rfp, refOf(&d.a.RFP)):
 		return price, "it is for another request"
 	}
-	return price, cmp.Or(d.offersOtherDisk(b), d.tooExpensive(price), d.lacksFeature(b.DID), d.wrongPlatform(b.Value.Architecture, b.Value.Isolation))
+	lost = cmp.Or(d.offersOtherDisk(b), d.tooExpensive(price), d.lacksFeature(b.DID), d.wrongPlatform(b.Value.Architecture, b.Value.Isolation))
+	if lost == "" && b.DID == d.PortHolder {
+		lost = portHeld
+	}
+	return price, lost
 }
 
 // tooExpensive returns why a price is above the limit, or "".
@@ -141,7 +146,7 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 	var reasons []string
 	hopeless = !d.admitsAnyBidder() && !d.VouchesPending
 	for _, b := range d.a.Bids {
-		reasons, hopeless = append(reasons, b.Bidder+": "+b.Lost), hopeless && b.Lost != offeringUnavailable && b.Lost != noOffering
+		reasons, hopeless = append(reasons, b.Bidder+": "+b.Lost), hopeless && !slices.Contains([]string{offeringUnavailable, noOffering, portHeld}, b.Lost)
 	}
 	for _, did := range d.namedBidders() {
 		if slices.ContainsFunc(d.Bids, func(b Bid) bool { return b.DID == did }) {

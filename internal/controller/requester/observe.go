@@ -69,6 +69,9 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 		r.observePowerSupport(ctx, c, s)
 	case a.ClosedAt == nil:
 		r.observeBids(ctx, c, s)
+		if err := r.observeHeldPorts(ctx, c, s); err != nil {
+			return nil, err
+		}
 	}
 	return s, ctx.Err()
 }

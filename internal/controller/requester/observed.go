@@ -77,6 +77,8 @@ type Observed struct {
 	ReadOnly bool
 	// SecretErr is why the Secret of a Pending contract cannot be read.
 	SecretErr error
+	// PortHolder is the host on which an earlier guest of the same contract holds a declared port, or "".
+	PortHolder string
 	// PowerSupported reports whether the winning bidder supports power requests. It is nil if that
 	// is unknown.
 	PowerSupported *bool

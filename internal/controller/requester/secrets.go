@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -67,9 +67,17 @@ type DirectorySecrets string
 
 // Secret implements Secrets.
 func (d DirectorySecrets) Secret(_ context.Context, _ string, ref v1alpha1.SecretReference) (map[string][]byte, error) {
-	dir := filepath.Join(string(d), ref.Name)
-	if len(validation.IsDNS1123Subdomain(ref.Name)) > 0 {
-		return nil, fmt.Errorf("%w: %q is not a valid name", ErrNoSecret, ref.Name)
+	return d.Read(ref.Name, func(string) bool { return false })
+}
+
+// temporaryFile matches the names that editors and the server give to temporary files. Most start with a dot.
+var temporaryFile = regexp.MustCompile(`^\.|~$|^#.*#$`)
+
+// Read reads the files of a Secret. It skips those that look temporary, unless isKey returns true or the name is .env.
+func (d DirectorySecrets) Read(name string, isKey func(string) bool) (map[string][]byte, error) {
+	dir := filepath.Join(string(d), name)
+	if len(validation.IsDNS1123Subdomain(name)) > 0 {
+		return nil, fmt.Errorf("%w: %q is not a valid name", ErrNoSecret, name)
 	}
 	files, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -80,7 +88,7 @@ func (d DirectorySecrets) Secret(_ context.Context, _ string, ref v1alpha1.Secre
 	}
 	data := map[string][]byte{}
 	for _, f := range files {
-		if strings.HasPrefix(f.Name(), ".") { // a temporary file of an editor or of the server
+		if temporaryFile.MatchString(f.Name()) && f.Name() != ".env" && !isKey(f.Name()) {
 			continue
 		}
 		if data[f.Name()], err = os.ReadFile(filepath.Join(dir, f.Name())); err != nil {

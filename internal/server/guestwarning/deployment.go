@@ -123,13 +123,21 @@ func (w Warner) replaces(ctx context.Context, old, updated *deployment, status s
 	stored, ok := w.get(ctx, "computecontracts", computeContract, "").(*socialweb.ComputeContract)
 	var c v1alpha1.ComputeContract
 	if !ok || v1alpha1.Convert_socialweb_ComputeContract_To_v1alpha1_ComputeContract(stored, &c, nil) != nil {
-		return edited
+		is.SSHAuthorizedKeys = was.SSHAuthorizedKeys
+		return is.NeedsNewGuest(was.Baseline(), status.Winner)
 	}
 	if compute.Adopted(&c) {
 		is.SecretsRef = nil // An adopted guest ignores its Secret.
 	}
 	// An edit that reverts an earlier one cancels the replacement.
-	return is.NeedsNewGuest(cmp.Or(c.Annotations[v1alpha1.AnnotationBaseline], c.Spec.Baseline()), status.Winner) || compute.WrongPlatform(is, &c)
+	differs := func() bool {
+		return is.NeedsNewGuest(cmp.Or(c.Annotations[v1alpha1.AnnotationBaseline], c.Spec.Baseline()), status.Winner) || compute.WrongPlatform(is, &c)
+	}
+	if !differs() || compute.Reason(&c, v1alpha1.ConditionKeysCurrent) == v1alpha1.ReasonAgentTooOld {
+		return differs()
+	}
+	is.SSHAuthorizedKeys = c.Spec.SSHAuthorizedKeys // The running guest receives the keys.
+	return differs() && !compute.AdoptedWithOtherKeys(*is, &c)
 }
 
 // guestSpec returns the ComputeContract spec that describes the guest of a requested contract.

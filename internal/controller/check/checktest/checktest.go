@@ -49,7 +49,10 @@ func Run(t *testing.T, config client.Config) {
 		return v1alpha1.Check{HTTPGet: &v1alpha1.HTTPGetCheck{Port: port, Path: path, HTTPHeaders: []v1alpha1.HTTPHeader{{Name: "host", Value: "app.test"}}}}
 	}
 	for path, want := range map[string]string{
-		"": "", "/redirect": "", "/endless": "", "/broken": "HTTP status 503", "/huge": "the port sent no valid HTTP response",
+		"": "", "/endless": "", "/broken": "HTTP status 503", "/huge": "the port sent no valid HTTP response", "/login": "HTTP status 401",
+		"/redirect?/broken": "HTTP status 503", "/redirect?http://APP.test:80/broken": "HTTP status 503", "/redirect?/login": "",
+		"/redirect?https://app.test/broken": "", "/redirect?http://app.test:81/broken": "", "/redirect?http://other.test/broken": "",
+		"/loop": "more than ten redirects", "/cookie": "",
 	} {
 		expect(want, get(path), patient)
 	}
@@ -98,7 +101,16 @@ func respond(w http.ResponseWriter, r *http.Request) {
 	}
 	switch r.URL.Path {
 	case "/redirect":
-		http.Redirect(w, r, "/broken", http.StatusFound)
+		http.Redirect(w, r, r.URL.RawQuery, http.StatusFound)
+	case "/loop":
+		http.Redirect(w, r, "/loop", http.StatusFound)
+	case "/cookie":
+		if len(r.Cookies()) == 0 {
+			w.Header().Set("Set-Cookie", "session=1")
+			http.Redirect(w, r, "/cookie", http.StatusFound)
+		}
+	case "/login":
+		w.WriteHeader(http.StatusUnauthorized)
 	case "/broken":
 		http.Error(w, "secret", http.StatusServiceUnavailable)
 	case "/huge":

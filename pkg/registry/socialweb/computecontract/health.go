@@ -54,10 +54,32 @@ func observeFinished(obj runtime.Object) bool {
 		return false
 	}
 	c.Status.ObservedGeneration = c.Generation
-	for _, kind := range []string{socialweb.ConditionReady, health.ConditionStalled} {
-		if found := meta.FindStatusCondition(c.Status.Conditions, kind); found != nil {
-			found.ObservedGeneration = c.Generation
-		}
+	for i := range c.Status.Conditions {
+		observe(c, &c.Status.Conditions[i])
 	}
 	return true
+}
+
+// carryConditions marks the conditions as current once the fulfiller has observed the spec. Controllers write
+// a condition only when its content changes, but `kubectl wait` ignores one of an earlier generation.
+func carryConditions(c *socialweb.ComputeContract) {
+	if c.Status.ObservedGeneration != c.Generation {
+		return
+	}
+	for i := range c.Status.Conditions {
+		switch condition := &c.Status.Conditions[i]; {
+		// The generation of these conditions identifies the request that they answer.
+		case condition.Type == v1alpha1.ConditionPowerApplied, condition.Type == v1alpha1.ConditionFailureConfirmed:
+		case condition.Reason == v1alpha1.ReasonBackupNotFound:
+		default:
+			observe(c, condition)
+		}
+	}
+}
+
+// observe leaves a condition without a generation as it is, because such a condition always applies.
+func observe(c *socialweb.ComputeContract, condition *metav1.Condition) {
+	if condition.ObservedGeneration != 0 {
+		condition.ObservedGeneration = c.Generation
+	}
 }

@@ -45,6 +45,7 @@ func Kind(clk clock.PassiveClock) registry.Kind {
 		CompleteStatus: func(o, old runtime.Object) {
 			completeTimes(&contract(o).Status, &contract(old).Status, clk)
 			completeReady(contract(o), clk)
+			carryConditions(contract(o))
 			removeFinalizerIfFinished(contract(o), contract(old))
 			recordOrigin(contract(o))
 		},

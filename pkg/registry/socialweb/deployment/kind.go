@@ -49,12 +49,14 @@ func common(resource, singular, short string, p parts) registry.Kind {
 			spec, status := p(obj)
 			if old == nil {
 				completeStates(spec, &socialweb.InfraSpec{})
+				completeSecretRefs(spec, &socialweb.InfraSpec{})
 				trackHosts(status, spec.Routes, nil)
 				completeNew(ctx, spec)
 				return
 			}
 			was, _ := p(old)
 			completeStates(spec, was)
+			completeSecretRefs(spec, was)
 			trackHosts(status, spec.Routes, was.Routes)
 			complete(ctx, spec, was, registry.IsManifest(obj))
 		},

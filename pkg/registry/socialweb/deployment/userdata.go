@@ -2,6 +2,7 @@ package deployment
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
@@ -16,7 +17,7 @@ func userDataWarnings(spec *socialweb.InfraSpec) []string {
 	for i := range spec.Contracts {
 		c := &spec.Contracts[i]
 		cloudImage := strings.Contains(c.Image, "://") // only cloud images have a URL
-		for _, w := range append(userdata.Check([]byte(c.UserData), cloudImage), hiddenData(c)...) {
+		for _, w := range slices.Concat(userdata.Check([]byte(c.UserData), cloudImage), hiddenData(c), restoredAccounts(c)) {
 			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].userData: %s", i, printable.Line(w)))
 		}
 	}
@@ -35,4 +36,21 @@ func hiddenData(c *socialweb.Contract) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// restoredAccounts reports user data that works in the first guest, but can fail after a move or a restore.
+func restoredAccounts(c *socialweb.Contract) []string {
+	if c.Data == nil {
+		return nil
+	}
+	command := userdata.UnconditionalAccountCommand([]byte(c.UserData))
+	if command == "" {
+		return nil
+	}
+	database := "passwd"
+	if strings.Contains(command, "group") {
+		database = "group"
+	}
+	return []string{fmt.Sprintf("%s fails in the next guest if the account owns files in data.paths, because a restore creates their owners first: "+
+		"write `getent %s NAME || %[1]s ...`, or move the command to data.prepare", command, database)}
 }

@@ -3,6 +3,7 @@ package record
 import (
 	"errors"
 	"fmt"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -213,7 +214,9 @@ func (m mapper) SetBinding(obj runtime.Object, b recordmap.Binding) {
 	if b.Retain {
 		policy = socialweb.DeletionRetain
 	}
-	spec.Record = &socialweb.RecordBinding{RepoRef: socialweb.RepoReference{Name: b.RepoName}, URI: b.URI, DeletionPolicy: policy}
+	record := ptr.Deref(spec.Record, socialweb.RecordBinding{}) // The storage does not know the other fields.
+	record.RepoRef.Name, record.URI, record.DeletionPolicy = b.RepoName, b.URI, policy
+	spec.Record = &record
 }
 
 // RecordStatus implements recordmap.Mapper.
@@ -247,5 +250,11 @@ func (m mapper) SetRecordStatus(obj runtime.Object, r *recordmap.RecordStatus) {
 	status.Record = &socialweb.RecordStatus{
 		URI: r.URI, CID: r.CID, Rev: r.Rev, DeclarationHash: r.DeclarationHash,
 		Direction: socialweb.SyncDirection(r.Direction), SyncedAt: &at,
+	}
+	// A write reaches the record before it is stored, so only a problem of the record makes the two differ.
+	hold := ptr.Deref(meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionOnHold), metav1.Condition{})
+	held := hold.Status == metav1.ConditionTrue && hold.Reason != v1alpha1.ReasonUnknownGuest
+	if r.CID != "" && !held && !meta.IsStatusConditionFalse(status.Conditions, v1alpha1.ConditionRecordValid) {
+		status.Record.SyncedGeneration = m.parts(obj).meta.Generation
 	}
 }

@@ -1,0 +1,63 @@
+package notifier
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/problem"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
+)
+
+// The main AtprotoRepo lists the reported problems in status.notified, so that their end is also reported after a
+// restart. A process with the other role can share the list, so each one touches only the kinds that it reads.
+
+func (n *Notifier) reads(kind string) bool {
+	return slices.ContainsFunc(n.kinds(), func(k *client.Kind) bool { return k.Name == kind })
+}
+
+// resume takes over what an earlier process has stored.
+func (n *Notifier) resume(repos []v1alpha1.AtprotoRepo) {
+	n.notify.resume(repos)
+	for _, p := range cmp.Or(mainRepo(repos), &v1alpha1.AtprotoRepo{}).Status.Notified {
+		if n.reads(p.Kind) {
+			subject := problem.Subject{Object: p.Object, Kind: p.Kind, Name: p.Name, Contract: p.Contract}
+			n.schedule.resume(problem.Problem{Subject: subject, Reason: p.Reason, LostAward: p.LostAward}, n.config.Clock.Now())
+		}
+	}
+	n.stored = n.notified()
+}
+
+func (n *Notifier) notified() (list []v1alpha1.NotifiedProblem) {
+	for _, p := range n.schedule.open() {
+		list = append(list, v1alpha1.NotifiedProblem{Object: p.Object, Kind: p.Kind, Name: p.Name, Contract: p.Contract, Reason: p.Reason, LostAward: p.LostAward})
+	}
+	return list
+}
+
+// store updates status.notified after a message has changed the list.
+func (n *Notifier) store(ctx context.Context, repos []v1alpha1.AtprotoRepo) {
+	own, carrier := n.notified(), mainRepo(repos)
+	if carrier == nil || slices.Equal(own, n.stored) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	repo, err := n.api.API.AtprotoRepos().Get(ctx, carrier.Name, metav1.GetOptions{})
+	if err == nil {
+		all := append(slices.DeleteFunc(repo.Status.Notified, func(p v1alpha1.NotifiedProblem) bool { return n.reads(p.Kind) }), own...)
+		repo.Status.Notified = all[:min(len(all), validation.MaxNotified)]
+		_, err = n.api.API.AtprotoRepos().UpdateStatus(ctx, repo, metav1.UpdateOptions{FieldManager: fieldManager})
+	}
+	if err == nil || apierrors.IsForbidden(err) {
+		n.stored = own
+	} else {
+		klog.FromContext(ctx).V(1).Info("Failed to store the reported problems", "err", err)
+	}
+}
