@@ -23,6 +23,8 @@ import (
 //	P2 A guest whose acknowledged rows its successor lacks has a problem for seven days. The Infra's
 //	   status is the only memory of that, so this ends if the Infra is deleted or its store is replaced.
 //	P3 An installation whose guests serve as requested, and which has lost nothing, has no problem.
+//
+// chain_health_test.go has the invariants about checks, keys and connections.
 
 // lossFacts holds what the oracle knows for P2.
 type lossFacts struct {
@@ -36,7 +38,9 @@ type lossFacts struct {
 	managedAt time.Time
 }
 
-func (s *site) problems() []problem.Problem {
+func (s *site) problems() []problem.Problem { return problem.List(s.workspace(), s.clock.Now()) }
+
+func (s *site) workspace() *problem.Workspace {
 	w := &problem.Workspace{Contracts: s.contracts.items, Repos: []v1alpha1.AtprotoRepo{*s.repo}}
 	for _, v := range sortedValues(s.views) {
 		if v.Kind == lifecycle.KindInfra {
@@ -45,7 +49,7 @@ func (s *site) problems() []problem.Problem {
 			w.Deployments = append(w.Deployments, client.AsDeployment(v.EphemeralInfra()))
 		}
 	}
-	return problem.List(w, s.clock.Now())
+	return w
 }
 
 func (c *chain) checkProblems() {

@@ -39,6 +39,7 @@ type disk struct {
 	evictionFacts
 	dataFacts
 	lossFacts
+	agentFacts
 }
 
 func (g *disk) String() string {
@@ -174,7 +175,7 @@ func (s *site) Sync(ctx context.Context, _ requester.Key, cc *contract) (*guest.
 		case cc.Status.AuthorityID != "":
 			return &guest.Status{Phase: guest.Unconfigured}, nil
 		default:
-			g.store = s.incarnation
+			g.store, g.keys.Lines = s.incarnation, cc.Spec.SSHAuthorizedKeys
 			s.delivered(g, cc.Spec.UserData)
 		}
 		if g.userDataFails {

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
-// chain is a simulation that runs five controllers together: the deployment controller, the requester,
-// the backup controller, the bidder and the hosting controller. A single random source determines the
+// chain is a simulation that runs the controllers together: the deployment controller, the requester, the backup,
+// check and delivery controllers, the bidder and the hosting controller. A single random source determines the
 // whole schedule.
 type chain struct {
 	*world
@@ -214,7 +214,7 @@ func (c *chain) settle(period time.Duration) {
 		for _, t := range tasks {
 			t.complete()
 		}
-		if len(tasks) > 0 {
+		if len(tasks) > 0 || c.pollChecks() {
 			continue
 		}
 		if !c.now.Before(end) {

@@ -32,9 +32,10 @@ type site struct {
 	mount                         *mount
 	clock                         *siteClock
 	server, controller, requester *process
-	backups                       *process
-	follows                       map[requester.Key]followed
-	dumps                         []siteDump
+	backups, checks, deliveries   *process
+	healthFacts
+	follows map[requester.Key]followed
+	dumps   []siteDump
 	// incarnation changes whenever the store is restored or lost.
 	incarnation int
 	// backupsKnown maps an Infra to its first ComputeContract whose status has listed a backup.
@@ -64,6 +65,7 @@ func (c *chain) addSite() *site {
 	name := fmt.Sprint("site", len(c.sites))
 	s := &site{chain: c, name: name, server: c.newProcess(name + " server"), controller: c.newProcess(name + " controller"), requester: c.newProcess(name + " requester")}
 	s.backups = c.newProcess(name + " backups")
+	s.checks, s.deliveries = c.newProcess(name+" checks"), c.newProcess(name+" deliveries")
 	s.clock = &siteClock{world: c.world}
 	s.contracts = table[contract, *contract]{c, computecontract.Kind(skewed{world: c.world}), nil, s.contractChanged}
 	c.sites = append(c.sites, s)
@@ -100,9 +102,15 @@ func (s *site) load(dump siteDump) {
 	s.restart()
 }
 
+func (s *site) ownProcesses() []*process {
+	return []*process{s.server, s.controller, s.requester, s.backups, s.checks, s.deliveries}
+}
+
 func (s *site) stop() {
 	s.note("%s stops", s.name)
-	s.server.stopped, s.controller.stopped, s.requester.stopped, s.backups.stopped = true, true, true, true
+	for _, p := range s.ownProcesses() {
+		p.stopped = true
+	}
 }
 
 func (s *site) restart() {
@@ -130,6 +138,7 @@ func (s *site) restartControllers() {
 		Poller:     &market.Poller[requester.Key]{},
 	}).Reconcile))
 	s.launchBackups()
+	s.launchHealth()
 	s.enqueueAll()
 }
 
@@ -161,9 +170,11 @@ func (s *site) contractChanged(c *contract) {
 	s.controller.enqueue(infra.Key{Kind: "ComputeContract", Workspace: workspace, Name: c.Name})
 	s.requester.enqueue(requester.Key{Workspace: workspace, Name: c.Name})
 	s.dataChanged(c)
+	s.enqueueHealth()
 }
 
 func (s *site) viewChanged(v *view) {
+	s.enqueueHealth()
 	s.server.enqueue(v.Name)
 	s.controller.enqueue(infra.Key{Kind: v.Kind, Workspace: workspace, Name: v.Name})
 	for _, c := range (controllerCache{s}).ContractsOf(v.UID) {

@@ -49,7 +49,7 @@ func (s *site) sleep(period time.Duration) {
 		return
 	}
 	s.note("%s sleeps for %s", s.name, period)
-	processes, queueClock := []*process{s.server, s.controller, s.requester, s.backups}, awake.QueueClock(s.clock)
+	processes, queueClock := s.ownProcesses(), awake.QueueClock(s.clock)
 	began, queueTime := s.now, queueClock.Now()
 	for _, p := range processes {
 		p.stopped = true
