@@ -23,7 +23,7 @@ func (c *Client) Addressed(ctx context.Context, ref GuestRef, forLog bool) (Gues
 	if err != nil || p.next == nil || p.current == nil { // The command itself reports what cannot be read.
 		return ref, ""
 	}
-	hasTakenOver := compute.Role(p.current) == v1alpha1.DataFenced && compute.Role(p.next) == v1alpha1.DataActive && compute.HasGuest(p.next)
+	hasTakenOver := compute.Role(p.current) == v1alpha1.DataFenced && compute.Role(p.next) != v1alpha1.DataStandby && compute.HasGuest(p.next)
 	hasFailed := compute.Condition(p.next, v1alpha1.ConditionConfigured, metav1.ConditionFalse) != nil
 	const text = "This is the %s guest of %s. The %s one is computecontract/%s."
 	if hasTakenOver || forLog && hasFailed {

@@ -24,7 +24,7 @@ func TestFlagsOfMachines(t *testing.T) {
 		{guests: GuestsQEMU, image: "https://example.com/debian.qcow2", err: "a checksum is required"},
 		{guests: GuestsQEMU, reach: "10.1.0.0", err: `--qemu-guests-reach "10.1.0.0": must be a CIDR`},
 		{guests: GuestsLocal, image: dir, err: "require --guests=qemu"},
-		{guests: "kvm", err: `--guests "kvm": must be local, qemu or empty`},
+		{guests: "kvm", err: `--guests "kvm": must be local, qemu, container or empty`},
 	} {
 		o := NewOptions()
 		o.DataDir, o.Guests, o.QEMUImage, o.QEMUReach = t.TempDir(), c.guests, c.image, strings.Fields(c.reach)

@@ -67,7 +67,7 @@ func TestManifestsOfTheSpecification(t *testing.T) {
 			record, err := d.Repo.GetRecord(t.Context(), key)
 			require.NoError(t, err)
 			record.Value[step.field] = step.value
-			_, err = d.Repo.PutRecord(t.Context(), key, record.Value, atproto.Swap{})
+			_, err = d.Repo.PutRecord(t.Context(), key, record.Value, atproto.Swap{CID: record.CID})
 			require.NoError(t, err)
 			require.Equal(t, step.want, get("{.metadata.generation} {.status.record.syncedGeneration}"))
 		}

@@ -28,7 +28,7 @@ func (p plugin) patchJSON(t *testing.T, name, patch string) {
 func TestChecksDecideReadiness(t *testing.T) {
 	t.Parallel()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
-	web := httptest.NewServer(http.RedirectHandler("/", http.StatusFound)) // Local guests share the machine's network.
+	web := httptest.NewServer(http.RedirectHandler("https://login.invalid/", http.StatusFound)) // Local guests share the machine's network.
 	defer web.Close()
 	port := strconv.Itoa(web.Listener.Addr().(*net.TCPAddr).Port)
 	becomes := func(want v1alpha1.GuestState) {

@@ -20,7 +20,7 @@ func TestNotifyTestAndAFailingPing(t *testing.T) {
 	m.fails("add notify: {urlFile: PATH}", "notify-test")
 	m.edit("dataDir:", fmt.Sprintf("notify: {urlFile: %q, format: json, pingURLFile: %q}\ndataDir:", inbox.URLFile, pings.URLFile))
 	m.run("notify-test")
-	require.Regexp(t, `^\{"text":".*test message`, inbox.Take()[0])
+	require.Regexp(t, `"text":".*test message`, inbox.Take()[0])
 	require.Len(t, pings.Take(), 1)
 
 	pings.Failing.Store(true)

@@ -71,7 +71,7 @@ func TestLostDataIsReported(t *testing.T) {
 func TestCommandsAddressTheGuestThatFailed(t *testing.T) {
 	t.Parallel()
 	w, _ := oneHost(t)
-	w.WriteFile("once.sh", "#!/bin/sh\nset -e\nmkdir /srv/notes\nuseradd -m app || true\n")
+	w.WriteFile("once.sh", "#!/bin/sh\nset -e\nmkdir -p /srv/notes\nmkdir /srv/notes/once\nuseradd -m app || true\n")
 	w.Shell("kubectl infra create web --data /srv/notes --user-data once.sh")
 	require.Contains(t, w.Shell(`sed -i 's/ || true//' once.sh; kubectl infra create other --data /srv/notes --user-data once.sh --dry-run=server`), "getent passwd NAME || useradd")
 	w.Shell("kubectl infra ssh web -- touch /root/old && ! kubectl infra resize web --memory=2Gi --timeout=3m")
