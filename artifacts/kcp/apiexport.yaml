@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-40b31398.computecontracts.socialweb.computer
+    schema: v1alpha1-2782282d.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-3b70fd9d.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-2e6a39f9.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-94b29376.infras.socialweb.computer
+    schema: v1alpha1-b3d9c59e.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-40b31398.computecontracts.socialweb.computer
+  name: v1alpha1-2782282d.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -144,7 +144,8 @@ spec:
                     type: integer
                   httpGet:
                     description: httpGet sends a request. The check passes if the
-                      status is 200 to 399. Redirects are not followed.
+                      status is 200 to 399. It follows up to ten redirects to the
+                      same host and port.
                     properties:
                       httpHeaders:
                         description: httpHeaders lists additional headers, such as

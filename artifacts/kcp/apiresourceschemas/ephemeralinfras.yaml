@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-3b70fd9d.ephemeralinfras.socialweb.computer
+  name: v1alpha1-2e6a39f9.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -169,7 +169,8 @@ spec:
                     type: integer
                   httpGet:
                     description: httpGet sends a request. The check passes if the
-                      status is 200 to 399. Redirects are not followed.
+                      status is 200 to 399. It follows up to ten redirects to the
+                      same host and port.
                     properties:
                       httpHeaders:
                         description: httpHeaders lists additional headers, such as

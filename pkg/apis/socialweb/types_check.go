@@ -8,7 +8,8 @@ type Check struct {
 	Contract string
 	// exec runs a command as root. The check passes if the exit code is 0.
 	Exec *ExecCheck
-	// httpGet sends a request. The check passes if the status is 200 to 399. Redirects are not followed.
+	// httpGet sends a request. The check passes if the status is 200 to 399. It follows up to ten
+	// redirects to the same host and port.
 	HTTPGet *HTTPGetCheck
 	// tcpSocket opens a connection. The check passes if the port accepts it.
 	TCPSocket *TCPSocketCheck

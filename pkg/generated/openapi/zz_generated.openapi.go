@@ -5405,7 +5405,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Check(ref common.ReferenceCallback) comm
 					},
 					"httpGet": {
 						SchemaProps: spec.SchemaProps{
-							Description: "httpGet sends a request. The check passes if the status is 200 to 399. Redirects are not followed.",
+							Description: "httpGet sends a request. The check passes if the status is 200 to 399. It follows up to ten redirects to the same host and port.",
 							Ref:         ref(socialwebv1alpha1.HTTPGetCheck{}.OpenAPIModelName()),
 						},
 					},

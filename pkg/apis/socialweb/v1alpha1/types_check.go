@@ -10,7 +10,8 @@ type Check struct {
 	// exec runs a command as root. The check passes if the exit code is 0.
 	// +optional
 	Exec *ExecCheck `json:"exec,omitempty"`
-	// httpGet sends a request. The check passes if the status is 200 to 399. Redirects are not followed.
+	// httpGet sends a request. The check passes if the status is 200 to 399. It follows up to ten
+	// redirects to the same host and port.
 	// +optional
 	HTTPGet *HTTPGetCheck `json:"httpGet,omitempty"`
 	// tcpSocket opens a connection. The check passes if the port accepts it.

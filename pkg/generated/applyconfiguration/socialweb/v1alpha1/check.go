@@ -13,7 +13,8 @@ type CheckApplyConfiguration struct {
 	Contract *string `json:"contract,omitempty"`
 	// exec runs a command as root. The check passes if the exit code is 0.
 	Exec *ExecCheckApplyConfiguration `json:"exec,omitempty"`
-	// httpGet sends a request. The check passes if the status is 200 to 399. Redirects are not followed.
+	// httpGet sends a request. The check passes if the status is 200 to 399. It follows up to ten
+	// redirects to the same host and port.
 	HTTPGet *HTTPGetCheckApplyConfiguration `json:"httpGet,omitempty"`
 	// tcpSocket opens a connection. The check passes if the port accepts it.
 	TCPSocket *TCPSocketCheckApplyConfiguration `json:"tcpSocket,omitempty"`
