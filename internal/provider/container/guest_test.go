@@ -94,6 +94,9 @@ func TestDebianBootsWithoutAFailedUnit(t *testing.T) {
 	const healthy = "systemctl is-system-running --wait || ! systemctl --failed"
 	require.Equal(t, "running", r.sh(healthy))
 	require.Contains(t, r.sh("cat /etc/resolv.conf"), "nameserver 192.168.127.1")
+	// needrestart evaluates its configuration as Perl, and matches these patterns against the names of units.
+	require.Equal(t, "exempt", r.sh(`perl -e 'do "/etc/needrestart/conf.d/infra-guest.conf";
+		"infra-guest.service" =~ /$_/ && !$nrconf{override_rc}{$_} and print "exempt" for keys %{$nrconf{override_rc}}'`))
 
 	// Debian's published image has such lines, but a container has no partitions.
 	r.sh(`printf 'PARTUUID=1b2f4c1a-0001 / ext4 rw,discard,x-systemd.growfs 0 1\nPARTUUID=1b2f4c1a-000f /boot/efi vfat defaults 0 2\n' >/etc/fstab`)
