@@ -1,5 +1,7 @@
 package guest
 
+import "strings"
+
 // These are the capabilities that `infra-guest data --capabilities` prints. An agent that does not know
 // that flag has none of them.
 const (
@@ -11,12 +13,20 @@ const (
 	CapabilityShutdown = "shutdown"
 	// CapabilityDotKeys means that the agent accepts keys of a Secret that start with a dot.
 	CapabilityDotKeys = "dot-keys"
+	// CapabilityPrepareSecrets means that the script of data.prepare can receive the Secret.
+	CapabilityPrepareSecrets = "prepare-secrets"
 )
 
 // Capabilities returns the capabilities of this release.
 func Capabilities() []string {
-	return []string{CapabilityPrepare, CapabilityExclude, CapabilityPorts, CapabilityUpdate, CapabilityShutdown, CapabilityDotKeys}
+	return []string{CapabilityPrepare, CapabilityExclude, CapabilityPorts, CapabilityUpdate, CapabilityShutdown, CapabilityDotKeys, CapabilityPrepareSecrets}
 }
+
+// SecretsVariable is the environment variable that names the directory with the Secret for data.prepare.
+const SecretsVariable = "INFRA_SECRETS"
+
+// WantsSecrets reports whether a script of data.prepare receives the contract's Secret.
+func WantsSecrets(script string) bool { return strings.Contains(script, SecretsVariable) }
 
 // PreparationState is the progress of the script that runs before a guest receives its data.
 type PreparationState string

@@ -232,7 +232,7 @@ func (s *guestSession) Configured(ctx context.Context) (configured bool, err err
 	return configured, err
 }
 
-func (s *guestSession) Prepare(ctx context.Context, _ string) (guest.Preparation, error) {
+func (s *guestSession) Prepare(ctx context.Context, _ string, _ map[string][]byte) (guest.Preparation, error) {
 	return guest.Preparation{State: guest.Prepared}, s.call(ctx, "prepare", func(g *disk) error {
 		if compute.Adopted(s.cc) {
 			s.violate("D8: data.prepare runs in the adopted %s", g)

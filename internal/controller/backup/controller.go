@@ -48,7 +48,7 @@ type Config struct {
 	S3Config string
 	// WorkspaceMaxBytes limits the default location of each workspace except the default one. Zero means no limit.
 	WorkspaceMaxBytes int64
-	// Secrets is the source of the Secrets that describe other locations. It may be nil.
+	// Secrets is the source of the Secrets for data.prepare, and of those that describe other locations. It may be nil.
 	Secrets Secrets
 	// AllowPrivateGuests and AllowPrivateStorage allow loopback, link-local and private addresses.
 	AllowPrivateGuests, AllowPrivateStorage bool
@@ -98,7 +98,7 @@ func New(c Config) (*Controller, error) {
 	}
 	login := guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}
 	ctrl.reconciler = NewReconciler(&Environment{
-		API: api, Clock: clock.RealClock{}, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder,
+		API: api, Clock: clock.RealClock{}, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder, Secrets: c.Secrets,
 		Guests:  checkedGuests{SSHGuests(login.Dial), c.Locks},
 		Storage: places, DirectoryLost: places.directoryLost, Manifest: api.manifest, Orphan: api.orphan,
 		DirectoryEmptied: func(ctx context.Context, workspace string) (bool, error) {

@@ -58,8 +58,8 @@ type Guests interface {
 type Guest interface {
 	// Configured reports whether the guest has received its user data.
 	Configured(ctx context.Context) (bool, error)
-	// Prepare runs the script of data.prepare unless it has run, and waits for its end.
-	Prepare(ctx context.Context, script string) (guest.Preparation, error)
+	// Prepare runs the script of data.prepare unless it has run, and waits for its end. The Secret may be nil.
+	Prepare(ctx context.Context, script string, secret map[string][]byte) (guest.Preparation, error)
 	// Architecture returns the guest's processor architecture, or "" if the guest does not tell.
 	Architecture(ctx context.Context) (string, error)
 	// Ports returns the guest's listening ports.
@@ -81,6 +81,8 @@ type Environment struct {
 	Guests  Guests
 	Storage Storage
 	Clock   clock.PassiveClock
+	// Secrets is the source of the Secrets for data.prepare.
+	Secrets Secrets
 	// DirectoryLost reports whether a workspace has the recovery key of another installation, but no
 	// backups in its default location.
 	DirectoryLost func(ctx context.Context, workspace string) (bool, error)

@@ -55,7 +55,14 @@ func (g *sshGuest) Configured(ctx context.Context) (bool, error) {
 }
 
 // Prepare implements Guest.
-func (g *sshGuest) Prepare(ctx context.Context, script string) (guest.Preparation, error) {
+func (g *sshGuest) Prepare(ctx context.Context, script string, secret map[string][]byte) (guest.Preparation, error) {
+	if secret != nil {
+		call, cancel := context.WithTimeout(ctx, startTimeout)
+		defer cancel()
+		if err := g.conn.SendPreparationSecrets(call, secret); err != nil {
+			return guest.Preparation{}, err
+		}
+	}
 	for began := time.Now(); ; {
 		call, cancel := context.WithTimeout(ctx, startTimeout)
 		result, err := g.conn.Prepare(call, script)

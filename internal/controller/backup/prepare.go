@@ -25,7 +25,11 @@ func (p *pass) prepare(ctx context.Context) error {
 	if err := p.confirm(ctx); err != nil {
 		return err
 	}
-	result, err := g.Prepare(ctx, p.c.Spec.Prepare)
+	secret, err := p.secretForPrepare(ctx)
+	if err != nil {
+		return err
+	}
+	result, err := g.Prepare(ctx, p.c.Spec.Prepare, secret)
 	if err != nil {
 		return err
 	}
@@ -34,4 +38,18 @@ func (p *pass) prepare(ctx context.Context) error {
 	}
 	p.data().Prepared = true
 	return nil
+}
+
+// secretForPrepare returns the Secret that the script receives, or nil. The spec names a Secret only if its
+// recipient is approved, and the script is part of that recipient.
+func (p *pass) secretForPrepare(ctx context.Context) (map[string][]byte, error) {
+	ref := p.c.Spec.SecretsRef
+	if ref == nil || p.Secrets == nil || !guest.WantsSecrets(p.c.Spec.Prepare) {
+		return nil, nil
+	}
+	secret, err := p.Secrets.Secret(ctx, p.key.Workspace, *ref)
+	if err != nil {
+		return nil, problemf(v1alpha1.ReasonPrepareFailed, "data.prepare waits for its Secret: %.600s", err.Error())
+	}
+	return secret, nil
 }

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -156,4 +158,28 @@ func TestPortThatDoesNotReturnIsReported(t *testing.T) {
 	a.Listening.Own = []int32{80, 5432}
 	w.wait(portsInterval)
 	w.want("a", v1alpha1.ConditionPortsReturned, v1alpha1.ConditionPortsReturned)
+}
+
+type secretsFunc func() (map[string][]byte, error)
+
+func (f secretsFunc) Secret(context.Context, string, v1alpha1.SecretReference) (map[string][]byte, error) {
+	return f()
+}
+
+func TestPrepareReceivesTheSecretOnlyIfItAsks(t *testing.T) {
+	for script, want := range map[string]string{"#!/bin/sh": "", "#!/bin/sh\nls $INFRA_SECRETS": "value"} {
+		w, missing := newWorld(t), errors.New("there is no Secret")
+		w.r.Secrets = secretsFunc(func() (map[string][]byte, error) { return map[string][]byte{"key": []byte("value")}, missing })
+		g := w.rent("new", func(c *v1alpha1.ComputeContract) {
+			c.Spec.Prepare, c.Spec.SecretsRef = script, &v1alpha1.SecretReference{Name: "app"}
+		})
+		g.Preparation.State = guest.Prepared
+		if w.settle(); want != "" {
+			w.want("new", restored, v1alpha1.ReasonPrepareFailed, "there is no Secret")
+		}
+		missing = nil
+		w.wait(maxUrgentDelay)
+		w.want("new", restored, v1alpha1.ReasonNothingToRestore)
+		w.equal("the Secret", string(g.PreparedWith["key"]), want)
+	}
 }

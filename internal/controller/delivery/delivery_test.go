@@ -94,6 +94,20 @@ func TestChangedSecret(t *testing.T) {
 	}
 }
 
+func TestSecretIsReadOnRequest(t *testing.T) {
+	w := newWorld(t)
+	w.web.Spec.SecretsRef = &v1alpha1.SecretReference{Name: "shop"}
+	w.d.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "web", SecretRef: *w.web.Spec.SecretsRef, Recipient: w.d.Spec.Contracts[0].Recipient()}}
+	w.settle()
+	w.password = "second"
+	for _, step := range [][2]string{{"", "first"}, {"token", "second"}} {
+		w.web.Annotations = map[string]string{v1alpha1.AnnotationReadSecret: step[0]}
+		_, err := w.reconciler.Reconcile(t.Context(), key{Name: "web"})
+		require.NoError(t, err)
+		require.Equal(t, step[1], string(w.web.files["password"]))
+	}
+}
+
 func connected(t *testing.T) *world {
 	w := newWorld(t)
 	w.d.Spec.Connections = []v1alpha1.Connection{{From: "web", To: "db", Port: 5432}}

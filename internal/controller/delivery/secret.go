@@ -28,7 +28,9 @@ type secret struct {
 // secretRead caches a Secret. The controller polls, because its Role may grant only the verb get.
 type secretRead struct {
 	secret
-	ref       v1alpha1.SecretReference
+	ref v1alpha1.SecretReference
+	// request is the value of AnnotationReadSecret.
+	request   string
 	expiresAt time.Time
 }
 
@@ -47,10 +49,11 @@ func (r *Reconciler) secretFor(ctx context.Context, m *memory, c *v1alpha1.Compu
 	case compute.MayBeFenced(c) || compute.Role(c) == v1alpha1.DataFenced:
 		return nil
 	}
-	if now := r.clock.Now(); m.secret.ref != *ref || !now.Before(m.secret.expiresAt) {
+	request := c.Annotations[v1alpha1.AnnotationReadSecret]
+	if now := r.clock.Now(); m.secret.ref != *ref || m.secret.request != request || !now.Before(m.secret.expiresAt) {
 		ctx, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
-		m.secret = secretRead{secret: secret{files: map[string][]byte{}}, ref: *ref, expiresAt: now.Add(pollInterval)}
+		m.secret = secretRead{secret: secret{files: map[string][]byte{}}, ref: *ref, request: request, expiresAt: now.Add(pollInterval)}
 		files, err := r.secrets.Secret(ctx, framework.WorkspaceOf(c), *ref)
 		if err != nil {
 			m.secret.failure = printable.Truncate(err.Error(), 512)

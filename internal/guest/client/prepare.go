@@ -19,8 +19,12 @@ func (c *Client) Prepare(ctx context.Context, script string) (guest.Preparation,
 	if err != nil {
 		return guest.Preparation{}, err
 	}
+	capability := guest.CapabilityPrepare
+	if guest.WantsSecrets(script) {
+		capability = guest.CapabilityPrepareSecrets
+	}
 	var p guest.Preparation
-	if err := c.query(ctx, guest.CapabilityPrepare, "--prepare", in, &p); err != nil {
+	if err := c.query(ctx, capability, "--prepare", in, &p); err != nil {
 		return guest.Preparation{}, err
 	}
 	if !slices.Contains([]guest.PreparationState{guest.Preparing, guest.Prepared, guest.PrepareFailed}, p.State) {
@@ -28,6 +32,20 @@ func (c *Client) Prepare(ctx context.Context, script string) (guest.Preparation,
 	}
 	p.Message = printable.Truncate(oneLine(p.Message), maxMessage/2)
 	return p, nil
+}
+
+// SendPreparationSecrets gives the script of data.prepare its Secret. Call it before Prepare on each
+// connection, because a restart of the guest removes the Secret.
+func (c *Client) SendPreparationSecrets(ctx context.Context, secrets map[string][]byte) error {
+	in, err := json.Marshal(secrets)
+	if err != nil {
+		return err
+	}
+	p, err := c.programWith(ctx, guest.CapabilityPrepareSecrets)
+	if err != nil {
+		return err
+	}
+	return c.call(ctx, p.path+" data --prepare-secrets", in, io.Discard)
 }
 
 // PreparationLogCommand returns a shell command that prints the log of a guest that is being prepared.

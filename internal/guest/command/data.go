@@ -20,12 +20,13 @@ import (
 
 // serveData serves the requester's backups and restores on standard input and output.
 func serveData(s streams, args []string) (int, error) {
-	var version, capabilities, listening, begin, start, update bool
+	var version, capabilities, listening, begin, secrets, start, update bool
 	if err := parse(s, "data", args, func(f *flag.FlagSet) {
 		f.BoolVar(&version, "version", false, "print the version of the protocol")
 		f.BoolVar(&capabilities, "capabilities", false, "print the optional features of this program")
 		f.BoolVar(&listening, "ports", false, "print the listening TCP ports")
 		f.BoolVar(&begin, "prepare", false, "read a script as a JSON string, start it unless it has run, and print its status")
+		f.BoolVar(&secrets, "prepare-secrets", false, "read the Secret for that script as a JSON object")
 		f.BoolVar(&start, "start", false, "read a configuration, and start the prepared units for an agent that cannot")
 		f.BoolVar(&update, "update", false, "read an update or null, apply it, and print the settings")
 	}); err != nil {
@@ -42,6 +43,8 @@ func serveData(s streams, args []string) (int, error) {
 		return 0, printPorts(s)
 	case begin:
 		return 0, beginPreparation(s)
+	case secrets:
+		return 0, storePreparationSecrets(s)
 	case update:
 		return 0, updateSettings(s)
 	case start:

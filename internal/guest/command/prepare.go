@@ -32,6 +32,17 @@ func beginPreparation(s streams) error {
 	return json.NewEncoder(s.out).Encode(status)
 }
 
+func storePreparationSecrets(s streams) error {
+	var secrets map[string][]byte
+	if err := json.NewDecoder(io.LimitReader(s.in, maxConfiguration)).Decode(&secrets); err != nil {
+		return err
+	}
+	if configured, err := data.ThisGuest().Configured(); configured || err != nil {
+		return err
+	}
+	return prepare.StoreSecrets(secrets)
+}
+
 func runPreparation(streams, []string) (int, error) { return 0, withProcesses(prepare.Run) }
 
 func startPrepared(s streams) error {

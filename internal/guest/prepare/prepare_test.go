@@ -103,3 +103,13 @@ func TestAConfiguredGuestRunsNothing(t *testing.T) {
 	g.ConfigurePrepared("")
 	require.Equal(t, prepared, g.Prepare("#!/bin/sh\nexit 1"))
 }
+
+// Neither the log nor the message shows the Secret, and no file remains.
+func TestSecrets(t *testing.T) {
+	t.Parallel()
+	g := login(t, testguest.Start(t, nil))
+	require.NoError(t, g.Client.SendPreparationSecrets(t.Context(), map[string][]byte{"key": []byte("first\nthe-password")}))
+	p := g.Prepare("#!/bin/sh\ncat $INFRA_SECRETS/key\nexit 1")
+	require.Equal(t, guest.Preparation{State: guest.PrepareFailed, Message: "data.prepare failed with exit code 1: ***"}, p)
+	g.Expect(guest.PrepareProgram+" log | head -n 1; ! grep -rl the-password /var/lib/infra-guest/state; ls /run/infra-guest | grep -c secrets || true", "first\n0")
+}

@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/logfile"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
+	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/guest/setup"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -46,11 +47,19 @@ func Run(ctx context.Context, processes *process.Table) error {
 		return err
 	}
 	defer log.Close() //nolint:errcheck // writes are not buffered
-	s := &setup.Setup{Processes: processes, Log: log, Env: setup.Environment(), Dir: guest.PrepareDir}
+	secrets, err := exposeSecrets()
+	if err != nil {
+		return err
+	}
+	redacted := redact.NewWriter(log, secrets)
+	s := &setup.Setup{Processes: processes, Log: redacted, Env: setup.Environment(), Dir: guest.PrepareDir}
+	if secrets != nil {
+		s.Env = append(s.Env, guest.SecretsVariable+"="+secretsDir)
+	}
 	if shuttingDown(ctx, s) {
 		return nil
 	}
-	if err = r.run(ctx, s); err != nil {
+	if err = r.run(ctx, s, redacted.Flush); err != nil {
 		time.Sleep(shutdownTime)
 	}
 	if shuttingDown(ctx, s) {
@@ -62,7 +71,7 @@ func Run(ctx context.Context, processes *process.Table) error {
 		r.fail(err)
 	}
 	flushDisk()
-	return r.save()
+	return errors.Join(redacted.Flush(), removeSecrets(), r.save())
 }
 
 func sameFile(a, b string) bool {
@@ -79,7 +88,7 @@ func flushDisk() {
 	}
 }
 
-func (r *record) run(ctx context.Context, s *setup.Setup) error {
+func (r *record) run(ctx context.Context, s *setup.Setup, flushLog func() error) error {
 	// Daemons remain descendants of this process, even if they fork twice.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("the guest's kernel cannot track the processes of data.prepare: %w", err)
@@ -96,7 +105,7 @@ func (r *record) run(ctx context.Context, s *setup.Setup) error {
 	if err := errors.Join(r.save(), os.WriteFile(spareFile, make([]byte, spareSize), 0o600)); err != nil {
 		return err
 	}
-	failure := errors.Join(runScript(ctx, s, r.Script), os.RemoveAll(spareFile), endDescendants(s.Processes))
+	failure := errors.Join(runScript(ctx, s, r.Script, flushLog), os.RemoveAll(spareFile), endDescendants(s.Processes))
 	if before != nil {
 		r.Units, err = holdUnits(ctx, s, r.Image, before)
 	}
@@ -120,7 +129,7 @@ func (r *record) unitsAfterBoot(ctx context.Context, s *setup.Setup) (*units, er
 	return readUnits(ctx, s.Processes.Capture)
 }
 
-func runScript(ctx context.Context, s *setup.Setup, script []byte) error {
+func runScript(ctx context.Context, s *setup.Setup, script []byte, flushLog func() error) error {
 	plan, err := userdata.Parse(script)
 	if err != nil || len(plan.Scripts) != 1 || plan.Scripts[0].Commands != nil {
 		return errors.New("data.prepare is not a script: start it with a line such as #!/bin/sh")
@@ -130,6 +139,7 @@ func runScript(ctx context.Context, s *setup.Setup, script []byte) error {
 		return nil
 	}
 	var output bytes.Buffer
+	_ = flushLog()
 	_, _ = logfile.Read(LogDir, &output, start)
 	text := bytes.TrimSpace(output.Bytes())
 	if len(text) == 0 {

@@ -50,7 +50,7 @@ func backupPassword(key []byte, workspace string) (string, error) {
 var instructions = []string{
 	v1alpha1.AnnotationBackup, v1alpha1.AnnotationClaimBackups, v1alpha1.AnnotationSkipFinalBackup, v1alpha1.AnnotationAbortMove,
 	v1alpha1.AnnotationAbortedMove, v1alpha1.AnnotationStopFirst, v1alpha1.AnnotationForceMove, v1alpha1.AnnotationSkipStopBackup,
-	newaddress.Annotation,
+	v1alpha1.AnnotationReadSecret, newaddress.Annotation,
 }
 
 // instruct sets one of those annotations on a ComputeContract.

@@ -49,7 +49,9 @@ type Guest struct {
 	OutsideLinks []string
 	// Preparation and Listening are the results of Prepare and Ports.
 	Preparation guest.Preparation
-	Listening   guest.Ports
+	// PreparedWith is the Secret that Prepare has received.
+	PreparedWith map[string][]byte
+	Listening    guest.Ports
 	// Before is optional. It runs before each method except Close, and its error fails the method.
 	Before func(ctx context.Context, method string) error
 
@@ -74,7 +76,8 @@ func (g *Guest) Configured(ctx context.Context) (bool, error) {
 }
 
 // Prepare implements backup.Guest.
-func (g *Guest) Prepare(ctx context.Context, _ string) (guest.Preparation, error) {
+func (g *Guest) Prepare(ctx context.Context, _ string, secret map[string][]byte) (guest.Preparation, error) {
+	g.PreparedWith = secret
 	return g.Preparation, g.before(ctx, "Prepare")
 }
 

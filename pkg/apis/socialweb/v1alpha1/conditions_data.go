@@ -94,6 +94,9 @@ const (
 	// AnnotationForceMove lets a rollback or an abort continue although the other guest may still run,
 	// or has writes that nothing keeps. It is set like AnnotationStopFirst.
 	AnnotationForceMove = "infra.socialweb.computer/force-move"
+	// AnnotationReadSecret makes the controller read the guest's Secret now, instead of at its next poll. Each
+	// new value causes one read.
+	AnnotationReadSecret = "infra.socialweb.computer/read-secret" //nolint:gosec // it is not a credential
 	// AnnotationSkipStopBackup stops the guest without a backup. Its value is the metadata.generation
 	// that requests the stop.
 	AnnotationSkipStopBackup = "infra.socialweb.computer/skip-stop-backup"
