@@ -175,8 +175,10 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/client
+            - socialweb.computer/infra-apiserver/internal/compose
             - socialweb.computer/infra-apiserver/internal/console
             - socialweb.computer/infra-apiserver/internal/guest/client
+            - socialweb.computer/infra-apiserver/internal/guest/redact
             - socialweb.computer/infra-apiserver/internal/guest/userdata
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/problem

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
@@ -39,6 +41,8 @@ type Offer struct {
 	Platforms string
 	// ImageNames lists the images without quotes, so a caller must check them. The first is the default.
 	ImageNames []string
+	// OnlyProcesses is true if every image runs as a sandboxed process.
+	OnlyProcesses bool
 	// Region is empty if the offering has no region.
 	Region string
 	// RefreshedAt is zero if the offering's timestamp is invalid.
@@ -105,6 +109,9 @@ func readOffer(ctx context.Context, repo *atproto.Client) (*Offer, error) {
 		platforms.Insert(cmp.Or(market.PlatformOf(image.Architecture, image.Isolation).String(), "unknown"))
 	}
 	summary.Platforms = printable.Truncate(strings.Join(sets.List(platforms), ","), 100)
+	summary.OnlyProcesses = !slices.ContainsFunc(o.Images, func(image *socialweb.MarketOffering_Image) bool {
+		return ptr.Deref(image.Isolation, "") != "process"
+	})
 	if o.Region != nil {
 		summary.Region = printable.Quote(*o.Region)
 	}

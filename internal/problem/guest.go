@@ -61,6 +61,11 @@ func (g *guest) isLostBy(loss Problem) bool {
 
 func (g *guest) problems() []Problem {
 	problems := g.ofContract(g.current, g.now)
+	for i := range problems {
+		if p := &problems[i]; p.Reason == v1alpha1.ReasonCheckFailed && g.deployment.IsProject() {
+			p.Remedy, p.Command = "See what fails. Then deploy a correction, or use deploy --rollback", g.command("exec NAME -- infra-compose check")
+		}
+	}
 	if change := cmp.Or(g.announcedEnd(), g.stuckReplacement()); change != nil {
 		problems = append(problems, *change)
 	}

@@ -80,6 +80,7 @@ func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, p
 		}
 		if x.Whole() {
 			fmt.Fprintf(o.Out, "%s deleted%s\n", x.Deployment.Target, o.dryRun.suffix())
+			o.reportKeptSecret(x.Deployment)
 			continue
 		}
 		for _, name := range x.Contracts {
@@ -107,6 +108,13 @@ func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, p
 		}
 	}
 	return nil
+}
+
+func (o *deleteOptions) reportKeptSecret(d *client.Deployment) {
+	if d.IsProject() && len(d.Spec.Secrets) > 0 {
+		ref := d.Spec.Secrets[0].SecretRef
+		fmt.Fprintf(o.Err, "The project's Secret is kept, so that you can undelete it. To delete it too, run: kubectl delete secret %s -n %s\n", ref.Name, ref.Namespace)
+	}
 }
 
 func (o *deleteOptions) deleteOne(ctx context.Context, f *factory, c *client.Client, x *client.Deletion) error {

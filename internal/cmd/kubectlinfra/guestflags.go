@@ -32,14 +32,19 @@ type guestFlags struct {
 }
 
 func (o *guestFlags) addFlags(flags *pflag.FlagSet, timeoutHelp string) {
+	o.addPlacementFlags(flags)
+	flags.StringVar(&o.userData, "user-data", "", "File with a cloud-config or a script that the guest applies at its first start.")
+	flags.DurationVar(&o.timeout, "timeout", defaultReadyTimeout, timeoutHelp)
+	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
+}
+
+// addPlacementFlags adds the flags for the guest's size and host.
+func (o *guestFlags) addPlacementFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&o.image, "image", "", "Name of the image in the bidder's offering. Defaults to the bidder's first image.")
 	flags.StringVar(&o.architecture, "architecture", "", "Processor architecture that the guest must have: amd64 or arm64. By default, any will do.")
 	flags.StringVar(&o.isolation, "isolation", "", "Set to vm to require a virtual machine with hardware virtualization. By default, a container will do.")
 	o.addSizeFlags(flags, "By default, the bidder chooses.")
 	flags.StringSliceVar(&o.bidders, "bidder", nil, "Accounts (handles or DIDs) that may host the guest. Defaults to those that the installation allows.")
-	flags.StringVar(&o.userData, "user-data", "", "File with a cloud-config or a script that the guest applies at its first start.")
-	flags.DurationVar(&o.timeout, "timeout", defaultReadyTimeout, timeoutHelp)
-	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
 }
 
 // sizeFlags contains the flags for the size of a guest.

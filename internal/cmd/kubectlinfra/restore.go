@@ -30,6 +30,9 @@ func newRestore(f *factory, s Streams) *cobra.Command {
 	m.addMoveFlags(cmd)
 	completeFlag(cmd, "from", f.completeBackups)
 	return m.complete(cmd, f, func(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions) error {
+		if g.Deployment.IsProject() {
+			o.Warn("the current Compose project will run on the restored data; if the backup is from before an update that you have not rolled back, first run kubectl infra deploy --rollback")
+		}
 		result, err := c.Restore(ctx, g, from, o)
 		if err != nil {
 			return err

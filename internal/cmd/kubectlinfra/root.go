@@ -93,6 +93,7 @@ func newRoot(s Streams) *cobra.Command {
 	root.PersistentFlags().AddGoFlag(logs.Lookup("v"))
 	addGroups(root, []commandGroup{
 		{"Basic commands", []*cobra.Command{newCreate(f, s), newList(f, s), newSSH(f, s), newExec(f, s), newDelete(f, s), newRun(f, s), newUI(f, s)}},
+		{"Compose commands", []*cobra.Command{newDeploy(f, s), newCompose(f, s)}},
 		{"Inspection commands", []*cobra.Command{newStatus(f, s), newLogs(f, s), newTree(f, s), newWait(f, s), newOffers(f, s)}},
 		{"Guest lifecycle commands", []*cobra.Command{
 			newStart(f, s), newStop(f, s), newRestart(f, s), newRequest(f, s), newRelease(f, s), newStage(f, s), newUndelete(f, s),

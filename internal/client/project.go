@@ -1,0 +1,211 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// LabelProject marks the Infra and the Secret of a Compose project. Its value is "true". It lacks the prefix
+// of the other labels, because a manifest for undelete omits those.
+const LabelProject = "socialweb.computer/compose-project"
+
+// IsProject reports whether `kubectl infra deploy` has created the deployment.
+func (d *Deployment) IsProject() bool { return d.Meta.Labels[LabelProject] == "true" }
+
+// Project has the objects of a Compose project. Each is nil if it does not exist.
+type Project struct {
+	Infra  *Deployment
+	Secret *corev1.Secret
+	// SecretRef is the name of the Secret, even if there is none.
+	SecretRef v1alpha1.SecretReference
+}
+
+// NewProject returns a project without objects.
+func NewProject(name, namespace string) *Project {
+	return &Project{SecretRef: v1alpha1.SecretReference{Name: name + "-compose", Namespace: namespace}}
+}
+
+// Guest returns the project's only guest.
+func (p *Project) Guest() DeclaredGuest { return DeclaredGuest{p.Infra, GuestContract} }
+
+func secretPath(ref v1alpha1.SecretReference) string {
+	return "/api/v1/namespaces/" + ref.Namespace + "/secrets"
+}
+
+// ReadProject reads a project. It fails if another object has one of the names. The namespace applies
+// only to a new project.
+func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Project, error) {
+	p := NewProject(name, namespace)
+	switch d, err := c.FailFast().Deployment(ctx, Target{Infras, name}); {
+	case IsAbsent(err):
+		if err := c.FailFast().CheckNameIsFree(ctx, name); err != nil {
+			return nil, err
+		}
+	case err != nil:
+		return nil, err
+	case !d.IsProject() || d.Meta.DeletionTimestamp != nil:
+		return nil, fmt.Errorf("%s exists, but is not a running Compose project: choose another name, as in kubectl infra deploy %s-2", d.Describe(), name)
+	default:
+		bound := first(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == GuestContract }).SecretRef
+		if bound.Name != p.SecretRef.Name || !d.HasData(GuestContract) {
+			return nil, fmt.Errorf("%s lacks the data or the Secret %s that deploy gave it: undo that edit", d.Describe(), p.SecretRef.Name)
+		}
+		p.Infra, p.SecretRef.Namespace = d, cmp.Or(bound.Namespace, namespace)
+	}
+	result := c.API.RESTClient().Get().AbsPath(secretPath(p.SecretRef), p.SecretRef.Name).Do(ctx)
+	if err := result.Error(); apierrors.IsNotFound(err) {
+		return p, nil
+	} else if err != nil {
+		return nil, err
+	}
+	text, _ := result.Raw() // The error is nil.
+	if err := json.Unmarshal(text, &p.Secret); err != nil {
+		return nil, err
+	}
+	if p.Secret.Labels[LabelProject] != "true" {
+		return nil, fmt.Errorf("the Secret %s/%s exists, but is not a Compose project: choose another name, as in kubectl infra deploy %s-2",
+			p.SecretRef.Namespace, p.SecretRef.Name, name)
+	}
+	return p, nil
+}
+
+// SecretWith returns the manifest of the project's Secret.
+func (p *Project) SecretWith(data map[string][]byte) *corev1.Secret {
+	return &corev1.Secret{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
+		ObjectMeta: metav1.ObjectMeta{Name: p.SecretRef.Name, Namespace: p.SecretRef.Namespace, Labels: map[string]string{LabelProject: "true"}},
+		Data:       data,
+	}
+}
+
+// Has reports whether the project's Secret has the given data.
+func (p *Project) Has(data map[string][]byte) bool {
+	return p.Secret != nil && maps.EqualFunc(p.Secret.Data, data, bytes.Equal)
+}
+
+// WriteProjectSecret saves the Secret's data. It fails if the Secret has changed since the project was read.
+func (c *Client) WriteProjectSecret(ctx context.Context, p *Project, data map[string][]byte, serverDryRun bool) error {
+	secret, request := p.SecretWith(data), c.API.RESTClient().Post().AbsPath(secretPath(p.SecretRef))
+	if p.Secret != nil {
+		secret.ObjectMeta, request = p.Secret.ObjectMeta, c.API.RESTClient().Put().AbsPath(secretPath(p.SecretRef), secret.Name)
+	}
+	body, err := json.Marshal(secret)
+	if err != nil {
+		return err
+	}
+	if serverDryRun {
+		request.Param("dryRun", metav1.DryRunAll)
+	}
+	err = request.Param("fieldManager", "kubectl-infra").SetHeader("Content-Type", "application/json").Body(body).Do(ctx).Error()
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+		return errors.New("nothing was changed, because someone else has just deployed this project: run the command again")
+	}
+	return err
+}
+
+// CheckUpdate returns an error if the project cannot be updated in place now. It returns the guest that
+// serves the project, or nil if the first guest has not started yet.
+func (c *Client) CheckUpdate(ctx context.Context, g DeclaredGuest) (*v1alpha1.ComputeContract, error) {
+	p, err := c.declaredPair(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	switch conditions := g.Deployment.Status.Conditions; {
+	case meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionSecretsAgreed):
+		err = errors.New(conditionMessage(g.Deployment, v1alpha1.ConditionSecretsAgreed))
+	case p.next != nil:
+		err = fmt.Errorf("%s is moving to a new guest: wait for the move, or run kubectl infra move %s --abort", g, g.args())
+	case p.wantsGuest() && p.spec.PowerState != v1alpha1.PowerStopped && g.Deployment.EndedError(g.Contract) == nil && !p.running():
+		return nil, nil
+	case p.running() && compute.Reason(p.current, v1alpha1.ConditionSecretCurrent) == v1alpha1.ReasonNotApproved:
+		err = fmt.Errorf("the guest is not approved for the Secret: review it, and run kubectl infra agree %s", g.args())
+	default:
+		err = p.checkBackup()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("nothing was changed: %w", err)
+	}
+	return p.current, nil
+}
+
+// DeliverSecret asks the controller to read a guest's Secret at once. Without that, it does so within 30 seconds.
+func (c *Client) DeliverSecret(ctx context.Context, cc *v1alpha1.ComputeContract) {
+	_ = c.Recovery().Instruct(ctx, cc.Name, v1alpha1.AnnotationReadSecret, rand.Text())
+}
+
+// SecretProblem returns the condition that says why a contract's guest lacks its Secret, or nil.
+func (c *Client) SecretProblem(ctx context.Context, d *Deployment, contracts *Client) *metav1.Condition {
+	p, err := c.cachedPair(ctx, DeclaredGuest{d, GuestContract}, contracts)
+	if err != nil || p.current == nil {
+		return nil
+	}
+	if compute.Reason(p.current, v1alpha1.ConditionConfigured) == v1alpha1.ReasonSecretMissing {
+		return meta.FindStatusCondition(p.current.Status.Conditions, v1alpha1.ConditionConfigured)
+	}
+	return compute.Condition(p.current, v1alpha1.ConditionSecretCurrent, metav1.ConditionFalse)
+}
+
+// AwaitGuestStart waits until a contract's first guest has its data and its Secret. It does not wait for checks.
+func (c *Client) AwaitGuestStart(ctx context.Context, g DeclaredGuest, o *DataOptions) (*Deployment, error) {
+	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
+		if p.running() {
+			return Progress{ready: true}, nil
+		}
+		return replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p.Deployment, nil
+}
+
+// SetDataPaths changes the directories that a contract backs up.
+func (c *Client) SetDataPaths(ctx context.Context, g DeclaredGuest, paths []string, o *DataOptions) (*Deployment, error) {
+	edited := g.Deployment.Declared(g.Contract).DeepCopy()
+	edited.Data.Paths = paths
+	result, err := c.editContract(ctx, g, edited, o)
+	return result.Deployment, err
+}
+
+// Reshape saves an edit of a contract's size, host or ports, and waits for the new guest if it requires one.
+func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions) (*DataResult, error) {
+	p, err := o.Contracts.declaredPair(ctx, g)
+	if err != nil {
+		return nil, err
+	}
+	fits := func(cc *v1alpha1.ComputeContract) bool {
+		is, wanted := cc.Spec, cc.Spec
+		wanted.Architecture, wanted.Isolation = edited.Architecture, edited.Isolation
+		return equality.Semantic.DeepEqual([]any{is.Resources, is.Ports, is.Image}, []any{edited.Resources, edited.Ports, edited.Image}) &&
+			(len(edited.BidderDIDs) == 0 || slices.Contains(edited.BidderDIDs, cc.Status.Winner)) && !compute.WrongPlatform(&wanted, cc)
+	}
+	if p.running() && !fits(p.current) {
+		if err := cmp.Or(p.requireReplace(), p.checkHandover(), p.checkStopFirst(o)); err != nil {
+			return nil, err
+		}
+		if err := o.confirm(ctx, "The new size, host or ports require a move of %s to a new guest.", p); err != nil {
+			return nil, err
+		}
+	}
+	result, err := c.editContract(ctx, g, edited, o)
+	if err != nil {
+		return nil, err
+	}
+	return result, c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) { return replacementOf(p, fits) })
+}

@@ -1,0 +1,56 @@
+package kubectlinfra
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/compose"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+// newCompose returns `kubectl infra compose`.
+func newCompose(f *factory, s Streams) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "compose NAME COMMAND [ARG...]",
+		Short: "Run a docker compose command in a deployed project",
+		Long: "Run a docker compose command in a project that `kubectl infra deploy` has created. Everything after NAME is passed to " +
+			"Compose, so put the flags of this plugin before NAME. The exit code is that of Compose, or 255 if the connection failed.",
+		Example: "  kubectl infra compose miniflux ps\n  kubectl infra compose miniflux logs -f db\n  kubectl infra compose miniflux exec -T db pg_dumpall -U app > dump.sql",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 && args[1] == "--" {
+				args = slices.Delete(args, 1, 2)
+			}
+			if len(args) < 2 {
+				return usage(cmd, "specify a project and a command, as in `kubectl infra compose NAME ps`")
+			}
+			return f.withLogin(cmd.Context(), args[:1], func(l *sshLogin) error {
+				if g, ok := l.guest.(client.DeclaredGuest); ok && !g.Deployment.IsProject() {
+					return fmt.Errorf("%s is not a Compose project: use kubectl infra exec", g.Deployment.Describe())
+				}
+				out, _ := s.rawOut.(*os.File)
+				return s.raw().runInProject(cmd.Context(), l, isTerminal(s.In) && isTerminal(out), append([]string{"compose"}, args[1:]...)...)
+			})
+		},
+		ValidArgsFunction: f.completeContracts(client.Infras),
+	}
+	cmd.Flags().SetInterspersed(false)
+	return cmd
+}
+
+// runInProject runs a command of compose.Program in a guest.
+func (s Streams) runInProject(ctx context.Context, l *sshLogin, terminal bool, args ...string) error {
+	options, words := []string{"-e", "none", "-T"}, []string{compose.Program}
+	if terminal {
+		options[2] = "-t"
+	}
+	for _, arg := range args {
+		words = append(words, printable.ShellQuote(arg))
+	}
+	return s.run(ctx, "ssh", slices.Concat(options, l.options(), []string{"--", l.Address, strings.Join(words, " ")}))
+}

@@ -1,0 +1,267 @@
+package kubectlinfra
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/compose"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+// deployOptions contains the flags of `kubectl infra deploy`.
+type deployOptions struct {
+	// createOptions has the flags that describe the guest.
+	createOptions
+	compose.Options
+	registryAuth                   string
+	skipped                        []string
+	pull, rollback, yes, stopFirst bool
+}
+
+// newDeploy returns `kubectl infra deploy`.
+func newDeploy(f *factory, s Streams) *cobra.Command {
+	o := &deployOptions{createOptions: createOptions{Streams: s}}
+	cmd := &cobra.Command{
+		Use:        "deploy [NAME]",
+		SuggestFor: []string{"up"},
+		Short:      "Create or update a guest from a Docker Compose project",
+		Long: "Create or update a guest from a Docker Compose project. The files and the default NAME are found as docker compose finds them. " +
+			"The project goes into the Secret NAME-compose, and the Infra NAME runs it with backups and a check.\n\n" +
+			"An update takes a backup, and then happens in place. Images stay pinned until you change their references or use --pull. " +
+			"If a flag for the guest, the registry or the mounts is omitted, it keeps its value. A new size, host or port moves the project " +
+			"to a new guest after the update.\n\nIf you press Ctrl-C or --timeout expires, an update that has begun continues.",
+		Example: "  kubectl infra deploy\n  kubectl infra deploy blog -f compose.yaml -f compose.prod.yaml --env-file prod.env --memory 2Gi\n" +
+			"  kubectl infra deploy --pull\n  kubectl infra deploy blog --rollback\n  kubectl infra deploy staging --from blog@latest\n" +
+			"  kubectl infra deploy --dry-run -o yaml",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.validate(cmd, args); err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), o.timeout)
+			defer cancel()
+			r := &deployment{deployOptions: o, cmd: cmd, factory: f, steps: o.progress(s)}
+			err := r.run(ctx)
+			r.steps.show("")
+			switch {
+			case err != nil && cmd.Context().Err() != nil:
+				return &exit{code: interrupted, err: errors.New("interrupted: whatever has begun continues; to follow it, run the command again")}
+			case err != nil && ctx.Err() != nil:
+				return fmt.Errorf("the project was not ready after %s; to keep waiting, run the command again: %w", o.timeout, err)
+			}
+			return err
+		},
+		ValidArgsFunction: f.completeContracts(client.Infras),
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVarP(&o.Files, "file", "f", nil, "Compose file. You can repeat the flag. Defaults to compose.yaml and its override.")
+	flags.StringArrayVar(&o.EnvFiles, "env-file", nil, "File with the project's variables. You can repeat the flag. Defaults to .env.")
+	flags.StringArrayVar(&o.Profiles, "profile", nil, "Profile whose services also run. You can repeat the flag.")
+	flags.StringVar(&o.registryAuth, "registry-auth", "", `Docker's config.json with the passwords for private images. "" removes the passwords.`)
+	flags.StringArrayVar(&o.skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
+	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, and pin the images that it now names.")
+	flags.BoolVar(&o.rollback, "rollback", false, "Return to the last project that worked, with its images.")
+	o.addPlacementFlags(flags)
+	flags.StringSliceVarP(&o.ports, "port", "p", nil, `Published TCP port that anyone can reach, such as 80 or http=8080. The host chooses the public port. You can repeat the flag. "" closes all.`)
+	flags.StringVar(&o.from, "from", "", `Start a new project with the data of a backup: NAME@ID, where ID can be "latest".`)
+	flags.BoolVar(&o.stopFirst, "stop-first", false, "In a move or a restore, end the old guest before the new one starts. Use this if the host has no room for both.")
+	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask before a move. A rollback then keeps the present data.")
+	flags.DurationVar(&o.timeout, "timeout", time.Hour, "How long to wait until the project works.")
+	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
+	flags.StringVarP(&o.output, "output", "o", "", "With --dry-run, print the Secret and the Infra. One of: (json, yaml).")
+	completeFlag(cmd, "output", oneOf("json", "yaml"))
+	completeFlag(cmd, "from", cobra.NoFileCompletions)
+	completeFlag(cmd, "profile", cobra.NoFileCompletions)
+	o.dryRun.addFlagWithOptionalValue(cmd)
+	return cmd
+}
+
+func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(args) > 1:
+		return usage(cmd, "specify at most one name, got %q: name files with -f", args)
+	case len(args) == 1 && (len(validation.IsDNS1123Label(args[0])) > 0):
+		return usage(cmd, "invalid name %q: use at most 63 lower case letters, digits and '-'; to name a file, use -f", args[0])
+	case !slices.Contains([]string{"", "json", "yaml"}, o.output) || o.output != "" && o.dryRun == dryRunNone:
+		return usage(cmd, "invalid --output %q: use json or yaml, together with --dry-run", o.output)
+	case len(args) == 1:
+		o.Name = args[0]
+	}
+	for _, name := range []string{"pull", "from", "skip-mount"} {
+		if o.rollback && cmd.Flags().Changed(name) {
+			return usage(cmd, "--rollback cannot be combined with --%s", name)
+		}
+	}
+	return o.checkTimeout(cmd)
+}
+
+// deployment is one run of `kubectl infra deploy`.
+type deployment struct {
+	*deployOptions
+	cmd     *cobra.Command
+	factory *factory
+	steps   *progress
+	// client and options are nil in a client dry run that cannot reach a server.
+	client  *client.Client
+	options *client.DataOptions
+
+	// project is nil in a rollback with a NAME.
+	project *compose.Project
+	stored  *client.Project
+	// bundle and secret are the revision to deploy.
+	bundle *compose.Bundle
+	secret map[string][]byte
+	// backupToRestore is the backup from before the update that a rollback undoes, or "".
+	backupToRestore string
+}
+
+func (r *deployment) run(ctx context.Context) error {
+	if err := r.load(ctx); err != nil {
+		return err
+	}
+	if err := r.connect(ctx); err != nil {
+		return err
+	}
+	wanted, err := r.infra(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.pack(ctx); err != nil {
+		return err
+	}
+	switch {
+	case r.dryRun != dryRunNone:
+		return r.preview(ctx, wanted)
+	case r.stored.Infra == nil:
+		return r.create(ctx, wanted)
+	}
+	return r.update(ctx, wanted.Declared(client.GuestContract))
+}
+
+func (r *deployment) warn(format string, args ...any) {
+	r.steps.show("")
+	fmt.Fprintf(r.Err, "Warning: "+format+"\n", args...)
+}
+
+// args returns the arguments that name the project in a suggested command.
+func (r *deployment) args() string { return r.Name + repeatFlags(r.cmd.Flags(), serverFlags...) }
+
+func (r *deployment) load(ctx context.Context) (err error) {
+	if r.rollback && r.Name != "" {
+		return nil // The local files may be broken or absent.
+	}
+	r.project, err = compose.Load(ctx, r.Options)
+	switch {
+	case r.rollback && err != nil:
+		return fmt.Errorf("specify the project's name, as in kubectl infra deploy NAME --rollback: %w", err)
+	case err != nil:
+		return err
+	case len(validation.IsDNS1123Label(r.project.Name)) > 0:
+		return fmt.Errorf("the project's name %q cannot name a guest: specify another, as in kubectl infra deploy app", r.project.Name)
+	}
+	if r.Name = r.project.Name; r.rollback {
+		r.project = nil
+		return nil
+	}
+	for _, warning := range r.project.Warnings {
+		r.warn("%s", printable.Line(warning))
+	}
+	return nil
+}
+
+// connect reads the project's objects. A client dry run also works without them.
+func (r *deployment) connect(ctx context.Context) error {
+	namespace, _, _ := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(r.factory.rules(), &r.factory.overrides).Namespace() // The client reports errors.
+	namespace = cmp.Or(namespace, metav1.NamespaceDefault)
+	defer r.factory.reportSlowServer()()
+	c, err := r.factory.client()
+	if err == nil {
+		r.stored, err = c.ReadProject(ctx, r.Name, namespace)
+	}
+	if r.dryRun == dryRunClient && !r.rollback && (client.IsOutage(err) || clientcmd.IsEmptyConfig(err)) {
+		r.warn("no server can be reached, so the result describes a new project")
+		r.stored = client.NewProject(r.Name, namespace)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if r.options, err = r.factory.dataOptions(c, r.Streams, r.steps); err != nil {
+		return err
+	}
+	r.client, r.options.Wait, r.options.StopFirst = c, true, r.stopFirst
+	r.options.Confirm = func(ctx context.Context, consequences string) error {
+		if r.yes || !isTerminal(r.In) {
+			return nil
+		}
+		fmt.Fprintln(r.Err, consequences)
+		return r.askToContinue(ctx, "the project keeps its guest and its data")
+	}
+	return nil
+}
+
+// pack determines the data of the Secret.
+func (r *deployment) pack(ctx context.Context) (err error) {
+	var settings compose.Settings
+	var credentials compose.Credentials
+	if r.stored.Secret != nil {
+		var old *compose.Bundle
+		if old, credentials, err = compose.FromSecret(r.stored.Secret.Data); err == nil { // A damaged archive is replaced.
+			settings = old.Settings
+			// Many projects are in a directory with a name such as docker.
+			if r.project != nil && r.cmd.Flags().NArg() == 0 && !r.project.Resembles(old) {
+				return fmt.Errorf("the project %s has other services (%s): choose a new name with kubectl infra deploy NAME, "+
+					"or replace them with kubectl infra deploy %[1]s", r.Name, printable.Truncate(strings.Join(old.Services, ", "), 200))
+			}
+		}
+	}
+	if r.cmd.Flags().Changed("registry-auth") {
+		if credentials, err = r.readCredentials(); err != nil {
+			return fmt.Errorf("--registry-auth %q: %w", r.registryAuth, err)
+		}
+	}
+	if r.pull {
+		settings.Pull = rand.Text()
+	}
+	if r.cmd.Flags().Changed("skip-mount") {
+		settings.Skipped = slices.DeleteFunc(r.skipped, func(path string) bool { return path == "" })
+		if i := slices.IndexFunc(settings.Skipped, func(path string) bool { return !r.project.Mounts(path) }); i >= 0 {
+			return fmt.Errorf("--skip-mount %q: the project uploads no such path: write it as the Compose file does", settings.Skipped[i])
+		}
+	}
+	if r.rollback {
+		r.bundle, err = r.previousBundle(ctx)
+	} else {
+		r.bundle, err = r.project.Bundle(settings)
+	}
+	if err == nil {
+		r.secret = r.bundle.Secret(credentials)
+	}
+	return err
+}
+
+func (r *deployment) readCredentials() (none compose.Credentials, _ error) {
+	switch {
+	case r.registryAuth == "":
+		return none, nil
+	case r.project == nil:
+		return none, errors.New("it cannot be combined with --rollback")
+	}
+	config, err := os.ReadFile(r.registryAuth)
+	if err != nil {
+		return none, err
+	}
+	return r.project.Credentials(config)
+}

@@ -1,0 +1,72 @@
+package kubectlinfra
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// test/services runs projects. This test covers what needs no Docker.
+func TestDeployWithoutAGuest(t *testing.T) {
+	t.Parallel()
+	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
+	k, file := p.Kubectl(t), filepath.Join(t.TempDir(), "compose.yaml")
+	deploy := "deploy -f " + file
+	write := func(services string) {
+		require.NoError(t, os.WriteFile(file, []byte("{name: blog, services: {"+services+"}}"), 0o600))
+	}
+
+	write("web: {build: .}")
+	p.refuses(t, "compose.yaml: service web: the guest does not build images", deploy)
+	write(`web: {image: nginx, environment: {KEY: the-password}, volumes: ["/srv/old:/a"]}`)
+	testwait.Until(t, "the refusal of local guests", func() error {
+		if r := p.do(t.Context(), "offers"); !strings.Contains(r.out, "process") {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
+	p.refuses(t, "--guests=container", deploy)
+	p.refuses(t, "there is no project blog", "deploy blog --rollback")
+	p.refuses(t, `--skip-mount "./data"`, deploy+" --skip-mount ./data")
+	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run=server")...).out, "blog created (server dry run)")
+	require.Empty(t, k.Run(t, "get", "infras,secrets", "-o", "name"))
+
+	apply := func(flags string) *v1alpha1.Infra {
+		r := p.do(t.Context(), strings.Fields(deploy+" --dry-run -o yaml "+flags)...)
+		require.Zero(t, r.code, r.err)
+		k.RunIn(t, r.out, "apply", "-f", "-")
+		return p.get(t, "blog")
+	}
+	first := apply("--memory 2Gi")
+	require.NotContains(t, fmt.Sprintf("%+v", first), "the-password")
+	require.Equal(t, v1alpha1.SecretReference{Namespace: "default", Name: "blog-compose"}, first.Spec.Secrets[0].SecretRef)
+	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run")...).out, "blog unchanged (dry run)")
+
+	write(`web: {image: nginx, volumes: ["/srv/new:/a"]}`)
+	second := apply("--cpu 2").Spec.Contracts[0]
+	require.Equal(t, []string{"/srv/compose", "/var/lib/docker/volumes", "/srv/old", "/srv/new"}, second.Data.Paths)
+	require.Equal(t, "2 2Gi", second.Resources.CPU.String()+" "+second.Resources.Memory.String())
+	p.refuses(t, "--from applies only to a new project", deploy+" --from blog@latest")
+
+	p.change(t, "blog", func(o *v1alpha1.Infra) { o.Spec.Contracts[0].PowerState = v1alpha1.PowerStopped })
+	write("web: {image: caddy}")
+	version := k.Run(t, "get", "secret/blog-compose", "-o", "jsonpath={.metadata.resourceVersion}")
+	p.refuses(t, "nothing was changed", deploy)
+	write("other: {image: caddy}")
+	p.refuses(t, "the project blog has other services (web)", deploy)
+	require.Equal(t, version, k.Run(t, "get", "secret/blog-compose", "-o", "jsonpath={.metadata.resourceVersion}"))
+
+	p.create(t, "plain", contracts("a")...)
+	p.refuses(t, "infra plain exists, but is not a running Compose project", deploy+" plain")
+	k.Run(t, "create", "secret", "generic", "taken-compose")
+	p.refuses(t, "the Secret default/taken-compose exists", deploy+" taken")
+}

@@ -1,0 +1,196 @@
+package kubectlinfra
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	apivalidation "k8s.io/apimachinery/pkg/api/validation"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/compose"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// projectCheck fails about 45 seconds after a service has.
+var projectCheck = v1alpha1.Check{Exec: &v1alpha1.ExecCheck{Command: []string{compose.Program, "check"}}, PeriodSeconds: 15, TimeoutSeconds: 30}
+
+// infra returns the project's Infra with the changes that the flags and the project ask for.
+func (r *deployment) infra(ctx context.Context) (*client.Deployment, error) {
+	ports, err := client.ParsePorts(r.ports)
+	if err != nil {
+		return nil, usage(r.cmd, "invalid --port %v", err)
+	}
+	guest, err := r.guest(r.cmd, r.factory, r.Streams)
+	if err != nil {
+		return nil, err
+	}
+	for _, port := range ports {
+		if r.project != nil && !slices.ContainsFunc(r.project.Ports, func(p compose.Port) bool { return p.Number == port.Port && !p.Loopback }) {
+			r.warn("--port %d: no service publishes that port beyond the loopback interface; in \"8080:80\", the guest's port is 8080", port.Port)
+		}
+	}
+	switch {
+	case r.stored.Infra == nil && r.rollback:
+		return nil, fmt.Errorf("there is no project %s: kubectl infra list shows the names", r.Name)
+	case r.stored.Infra == nil:
+		return r.newInfra(ctx, guest, ports)
+	case r.from != "":
+		return nil, fmt.Errorf("--from applies only to a new project: omit it, or replace the data with kubectl infra restore %s --from %s", r.args(), r.from)
+	}
+	d := client.AsDeployment(r.stored.Infra.Object.DeepCopyObject())
+	c, changed := d.Declared(client.GuestContract), r.cmd.Flags().Changed
+	for flag, apply := range map[string]func(){
+		"image": func() { c.Image = guest.Image }, "bidder": func() { c.BidderDIDs = guest.Bidders }, "port": func() { c.Ports = ports },
+		"architecture": func() { c.Architecture = guest.Architecture }, "isolation": func() { c.Isolation = guest.Isolation },
+	} {
+		if changed(flag) {
+			apply()
+		}
+	}
+	if size, old := guest.Resources, ptr.Deref(c.Resources, v1alpha1.ComputeResources{}); size != (v1alpha1.ComputeResources{}) {
+		c.Resources = &v1alpha1.ComputeResources{CPU: cmp.Or(size.CPU, old.CPU), Memory: cmp.Or(size.Memory, old.Memory), Storage: cmp.Or(size.Storage, old.Storage)}
+	}
+	if r.project != nil {
+		c.Data.Paths = r.project.DataPaths(c.Data.Paths)
+	}
+	return d, nil
+}
+
+func (r *deployment) newInfra(ctx context.Context, guest client.GuestOptions, ports []v1alpha1.ContractPort) (*client.Deployment, error) {
+	guest.UserData, guest.ReadyTimeout = compose.UserData, 0
+	o := &client.LastingOptions{
+		GuestOptions: guest, Name: r.Name, Ports: ports, Checks: []v1alpha1.Check{projectCheck}, Secret: &r.stored.SecretRef, Prepare: compose.Prepare,
+	}
+	var err error
+	if o.From, err = r.source(ctx, r.factory); err != nil {
+		return nil, fmt.Errorf("--from: %w", err)
+	}
+	if o.From != nil && o.From.Source.Deployment != nil {
+		source := o.From.Source
+		if !source.Deployment.IsProject() {
+			return nil, fmt.Errorf("--from: %s is not a Compose project, so the services would not find its data", source)
+		}
+		o.DataPaths = source.Deployment.Declared(source.Contract).Data.Paths
+	}
+	o.DataPaths = r.project.DataPaths(o.DataPaths)
+	d, err := client.LastingDeployment(o)
+	if err == nil {
+		d.Meta.Labels = map[string]string{client.LabelProject: "true"}
+	}
+	return d, err
+}
+
+// checkHosts returns an error if all the hosts that it can find offer only processes.
+func (r *deployment) checkHosts(ctx context.Context, bidders []string) error {
+	search := &client.OfferSearch{Known: bidders}
+	if search.ReadCluster(ctx, r.client, r.options.Contracts) != nil {
+		return nil //nolint:nilerr // an unsuitable guest also reports that it is
+	}
+	listed, _, err := search.Read(ctx, r.factory.clusterIdentities())
+	listed = slices.DeleteFunc(listed, func(l client.ListedOffer) bool { return l.Offer == nil })
+	if err != nil || len(listed) == 0 || slices.ContainsFunc(listed, func(l client.ListedOffer) bool { return !l.Offer.OnlyProcesses }) {
+		return nil //nolint:nilerr // as above
+	}
+	return fmt.Errorf("%s offers only local guests, which cannot run Docker: start that host with --guests=container, as docs/one-machine.md "+
+		"describes, or name another host with --bidder", listed[0].Name)
+}
+
+// preview prints the result of a dry run.
+func (r *deployment) preview(ctx context.Context, wanted *client.Deployment) (err error) {
+	if r.dryRun == dryRunServer {
+		r.options.DryRun = string(dryRunServer)
+		if r.stored.Infra == nil {
+			_, err = r.client.Create(ctx, wanted, true)
+		} else {
+			_, err = r.client.Reshape(ctx, r.stored.Guest(), wanted.Declared(client.GuestContract), r.options)
+		}
+		if err := cmp.Or(err, r.client.WriteProjectSecret(ctx, r.stored, r.secret, true)); err != nil {
+			return err
+		}
+	}
+	if r.output == "" {
+		r.printOutcome(wanted, r.stored.Has(r.secret))
+		return nil
+	}
+	// Routes, approvals and other lists that deploy does not write stay out of the manifest, so that applying it keeps them.
+	c := wanted.Declared(client.GuestContract)
+	own := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: r.Name, Labels: map[string]string{client.LabelProject: "true"}}, Spec: v1alpha1.InfraSpec{
+		Private: wanted.Spec.Private, Contracts: []v1alpha1.Contract{*c}, Checks: wanted.Spec.Checks,
+		Secrets: []v1alpha1.ContractSecret{{Contract: c.Name, SecretRef: r.stored.SecretRef}},
+		Backups: []v1alpha1.ContractBackup{{Contract: c.Name, SecretRef: ptr.Deref(wanted.Spec.BackupOf(c.Name), v1alpha1.ContractBackup{}).SecretRef}},
+	}}
+	infra, err := client.AsDeployment(own).Draft()
+	if err != nil {
+		return err
+	}
+	secret := r.stored.SecretWith(r.secret)
+	if secret.Size() > apivalidation.TotalAnnotationSizeLimitB/2 {
+		r.warn("the Secret may be too large for a client-side apply: use kubectl apply --server-side --force-conflicts")
+	}
+	return r.encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": []any{secret, infra}}, r.output)
+}
+
+// printOutcome prints the result, and what the user can do next.
+func (r *deployment) printOutcome(d *client.Deployment, sameProject bool) {
+	outcome := "updated"
+	switch {
+	case r.stored.Infra == nil:
+		outcome = "created"
+	case r.rollback:
+		outcome = "rolled back"
+	case sameProject && equality.Semantic.DeepEqual(d.Spec.Contracts, r.stored.Infra.Spec.Contracts):
+		outcome = "unchanged"
+	}
+	r.steps.show("")
+	fmt.Fprintf(r.Out, "%s %s%s\n", d.Target, outcome, r.dryRun.suffix())
+	if r.project == nil || r.quiet {
+		return
+	}
+	var private []int32
+	for _, port := range r.project.Ports {
+		reach := projectPortAddresses(d, port.Number)
+		if len(reach) == 0 {
+			reach, private = []string{"private"}, append(private, port.Number)
+		}
+		fmt.Fprintf(r.Out, "Port %d of %s: %s\n", port.Number, port.Service, strings.Join(reach, ", "))
+	}
+	if len(private) == 0 || r.dryRun != dryRunNone {
+		return
+	}
+	port := "PORT"
+	if len(private) == 1 {
+		port = fmt.Sprint(private[0])
+	}
+	fmt.Fprintf(r.hints(), "To give a port a name, run: kubectl infra expose %s %s\n", r.args(), port)
+	fmt.Fprintf(r.hints(), "To open it at localhost:8080, run: kubectl infra ssh %s -N -L 8080:localhost:%s\n", r.args(), port)
+}
+
+// projectPortAddresses returns the names and public addresses of a port of the guest.
+func projectPortAddresses(d *client.Deployment, number int32) (addresses []string) {
+	for _, route := range d.Spec.Routes {
+		if route.Contract == client.GuestContract && route.Port == number {
+			addresses = append(addresses, "https://"+route.Host)
+		}
+	}
+	for _, port := range d.Declared(client.GuestContract).Ports {
+		if port.Port != number {
+			continue
+		}
+		address := "public"
+		for i := range d.Status.Guests {
+			for _, e := range d.Status.Guests[i].Endpoints {
+				if e.Name == port.Name {
+					address = addressCell(e)
+				}
+			}
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses
+}

@@ -1,0 +1,6 @@
+// Package compose turns a Docker Compose project into the Secret and the scripts of a guest that runs it.
+//
+// [Load] resolves the project as `docker compose config` does, and rewrites its paths for the guest.
+// [Project.Bundle] packs the result, the mounted files and guest.sh into a reproducible archive, whose
+// hash is the revision. In the guest, guest.sh applies each revision that arrives in the Secret.
+package compose

@@ -1,0 +1,216 @@
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/compose-spec/compose-go/v2/paths"
+	"github.com/compose-spec/compose-go/v2/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// translateResources rewrites the volumes, networks, secrets and configs at the top of the project.
+func (p *Project) translateResources() error {
+	m := p.model
+	if m.Volumes == nil {
+		m.Volumes = types.Volumes{}
+	}
+	for _, key := range slices.Sorted(maps.Keys(m.Volumes)) {
+		v := m.Volumes[key]
+		if v.Name == m.Name+"_"+key { // The data must stay with the project if its name changes, as in a clone.
+			v.Name = "compose_" + key
+		}
+		if v.External {
+			p.warnf("the external volume %s is created in the guest, where it starts empty", key)
+		}
+		if slices.Contains(strings.Split(v.DriverOpts["o"], ","), "bind") {
+			var err error
+			if v.DriverOpts["device"], err = p.place("volume "+key, v.DriverOpts["device"], true, false); err != nil {
+				return fmt.Errorf("volume %s: %w", key, err)
+			}
+		} else if len(v.DriverOpts) > 0 || v.Driver != "" && v.Driver != "local" {
+			p.warnf("the volume %s has its own driver or options, so it may not be backed up", key)
+		}
+		v.External = false
+		m.Volumes[key] = v
+	}
+	for key, network := range m.Networks {
+		network.External = false // Nothing else in the guest would create it.
+		m.Networks[key] = network
+	}
+	return nil
+}
+
+// translateMounts gives each mount of a service a source in the guest.
+func (p *Project) translateMounts(c *types.ServiceConfig, s *service) (err error) {
+	shared := s.replicas > 1 || len(c.VolumesFrom) > 0
+	if s.replicas > 1 {
+		p.warnf("the service %s has several containers, so a move does not keep their anonymous volumes", c.Name)
+	}
+	targets, sources := []string{}, []string{}
+	for i := range c.Volumes {
+		v := &c.Volumes[i]
+		targets = append(targets, path.Clean(v.Target))
+		switch {
+		case v.Type == types.VolumeTypeBind:
+			required := v.Bind == nil || !bool(v.Bind.CreateHostPath)
+			if v.Source, err = p.place("service "+c.Name, v.Source, !v.ReadOnly, required); err != nil {
+				return err
+			}
+			sources = append(sources, v.Source)
+		case v.Type == types.VolumeTypeVolume && v.Source == "" && s.replicas <= 1:
+			v.Source = anonymousVolume(c.Name, path.Clean(v.Target))
+			p.model.Volumes[v.Source] = types.VolumeConfig{Name: v.Source}
+		case v.Type != types.VolumeTypeVolume && v.Type != types.VolumeTypeTmpfs:
+			return fmt.Errorf("the guest cannot mount %s, whose type is %s: use bind, volume or tmpfs", v.Target, v.Type)
+		}
+	}
+	for _, mount := range c.Tmpfs {
+		target, _, _ := strings.Cut(mount, ":")
+		targets = append(targets, path.Clean(target))
+	}
+	if !shared {
+		s.targets = targets
+	}
+	files, err := p.placeFiles(c)
+	for _, source := range append(sources, files...) {
+		if below, found := strings.CutPrefix(source, root+"/"); found {
+			s.uploads = append(s.uploads, below)
+		}
+	}
+	return err
+}
+
+// anonymousVolume names a volume, so that a new container finds it. guest.sh computes the same names.
+func anonymousVolume(service, target string) string {
+	return "anonymous_" + service + "_" + digest([]byte(target))[:12]
+}
+
+// placeFiles translates the secrets and configs of a service, and returns their files in the guest.
+func (p *Project) placeFiles(c *types.ServiceConfig) (files []string, _ error) {
+	for _, ref := range c.Secrets {
+		object, err := p.placeFile("secret", ref.Source, types.FileObjectConfig(p.model.Secrets[ref.Source]))
+		if err != nil {
+			return nil, err
+		}
+		p.model.Secrets[ref.Source], files = types.SecretConfig(object), append(files, object.File)
+	}
+	for _, ref := range c.Configs {
+		object, err := p.placeFile("config", ref.Source, types.FileObjectConfig(p.model.Configs[ref.Source]))
+		if err != nil {
+			return nil, err
+		}
+		p.model.Configs[ref.Source], files = types.ConfigObjConfig(object), append(files, object.File)
+	}
+	return files, nil
+}
+
+// placeFile turns a secret or a config into a file in the guest.
+func (p *Project) placeFile(kind, name string, o types.FileObjectConfig) (_ types.FileObjectConfig, err error) {
+	value, found := p.model.Environment[o.Environment]
+	switch {
+	case strings.HasPrefix(o.File, root+"/"): // Another service uses it too.
+		return o, nil
+	case bool(o.External):
+		return o, fmt.Errorf("the %s %s is external: give it a file", kind, name)
+	case o.File != "":
+		o.File, err = p.place(kind+" "+name, o.File, false, true)
+		return o, err
+	case o.Environment != "" && !found:
+		return o, fmt.Errorf("the %s %s requires the variable %s: set it in .env or with --env-file", kind, name, o.Environment)
+	case o.Environment != "":
+		p.values.Insert(value)
+	default:
+		value = o.Content
+	}
+	below := "inline/" + kind + "-" + name
+	p.uploads[below] = &upload{written: kind + " " + name, inline: []byte(value)}
+	return types.FileObjectConfig{Name: o.Name, File: path.Join(root, below)}, nil
+}
+
+// localPath returns the absolute form of a path in a Compose file.
+func (p *Project) localPath(written string) string {
+	if written = paths.ExpandUser(written); filepath.IsAbs(written) {
+		return filepath.Clean(written)
+	}
+	return filepath.Join(p.model.WorkingDir, written)
+}
+
+// uploadPath returns the path below root for a path in a Compose file, or "" if that path refers to the guest.
+// The result does not depend on where the user keeps the project.
+func (p *Project) uploadPath(written string) string {
+	if rest, found := strings.CutPrefix(filepath.ToSlash(written)+"/", "~/"); found {
+		return path.Join("home", path.Join("/", rest))
+	}
+	relative, err := filepath.Rel(p.model.WorkingDir, p.localPath(written))
+	if err == nil && filepath.IsLocal(relative) { // This includes ${PWD}/data.
+		return path.Join("project", filepath.ToSlash(relative))
+	}
+	if err != nil || path.IsAbs(written) || filepath.IsAbs(written) {
+		return ""
+	}
+	parts := strings.Split(filepath.ToSlash(relative), "/")
+	rest := slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return part == ".." })
+	return path.Join(fmt.Sprint("parent-", len(parts)-len(rest)), path.Join(rest...))
+}
+
+// place returns the path in the guest for the source of a mount. The argument user names who mounts it.
+func (p *Project) place(user, written string, writable, required bool) (string, error) {
+	below := p.uploadPath(written)
+	if written == "" || strings.TrimSpace(written) != written || strings.ContainsFunc(written, unicode.IsControl) {
+		return "", fmt.Errorf("invalid path %q: remove control characters and surrounding spaces, and set the variables that it contains", written)
+	}
+	if below == "" {
+		return path.Clean(written), p.placeInGuest(user, path.Clean(written), writable)
+	}
+	local := p.localPath(written)
+	if _, err := os.Stat(local); required && errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("%s does not exist: create it, or remove the mount", written)
+	}
+	p.uploads[below] = &upload{written: written, local: local}
+	return path.Join(root, below), nil
+}
+
+// placeInGuest checks an absolute path, and declares it as data if it can be backed up.
+func (p *Project) placeInGuest(user, dir string, writable bool) error {
+	system := v1alpha1.CheckDataPath(dir) != nil || within(dir, "/var/log") || within(dir, "/var/lib/docker") || within(dockerVolumes, dir)
+	info, err := os.Stat(dir)
+	switch {
+	case !path.IsAbs(dir) || within(dir, root) || !system && err == nil && info.Mode().IsRegular() && !within(dir, "/etc"):
+		return fmt.Errorf("%s is not uploaded, because an absolute path refers to the guest: copy it into the project, and use a relative path", dir)
+	case dir == "/etc/localtime" || dir == "/etc/timezone":
+	case path.Base(dir) == "docker.sock":
+		p.warnf("the %s controls Docker; if it updates containers, a move or a restart returns them to their pinned images", user)
+	case system || !writable || within(dir, "/etc") && err == nil && !info.IsDir():
+		p.warnf("the %s mounts the guest's own %s, which is not backed up", user, dir)
+	default:
+		p.warnf("the %s mounts the guest's own %s, which starts empty, and is backed up", user, dir)
+		p.directories.Insert(dir)
+	}
+	return nil
+}
+
+func within(dir, parent string) bool {
+	return strings.HasPrefix(dir+"/", strings.TrimSuffix(parent, "/")+"/")
+}
+
+// DataPaths returns the directories to back up. They cover the given ones, whose order they keep.
+func (p *Project) DataPaths(earlier []string) []string {
+	var all []string
+	for _, dir := range slices.Concat(earlier, []string{root, dockerVolumes}, sets.List(p.directories)) {
+		if !slices.ContainsFunc(all, func(outer string) bool { return within(dir, outer) }) {
+			all = append(slices.DeleteFunc(all, func(inner string) bool { return within(inner, dir) }), dir)
+		}
+	}
+	return all
+}

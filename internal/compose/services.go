@@ -1,0 +1,164 @@
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/distribution/reference"
+)
+
+// service is what guest.sh must know about a service.
+type service struct {
+	name     string
+	oneShot  bool
+	replicas int
+	image    reference.Named
+	platform string
+	// targets are the paths at which the service mounts something. It is nil if the volumes of the service's
+	// image must stay anonymous.
+	targets []string
+	// uploads are the paths below root that the service mounts.
+	uploads []string
+}
+
+// Port is a TCP port that a service publishes in the guest.
+type Port struct {
+	Service string
+	Number  int32
+	// Loopback is true if only a route or a forwarded port can reach it.
+	Loopback bool
+}
+
+const sshPort = 22
+
+var platformPattern = regexp.MustCompile(`^[\w./-]*$`)
+
+// translate rewrites the project for the guest.
+func (p *Project) translate() error {
+	m := p.model
+	switch {
+	case len(m.Services) == 0:
+		return errors.New("no service is enabled: add one, or select a profile with --profile")
+	case len(m.Jobs)+len(m.Models) > 0:
+		return errors.New("the guest's Compose knows neither jobs nor models: remove them")
+	}
+	if err := p.translateResources(); err != nil {
+		return err
+	}
+	translated := types.Services{}
+	for _, name := range m.ServiceNames() {
+		config, s, err := p.translateService(m.Services[name])
+		if err == nil {
+			err = p.addPorts(&config)
+		}
+		if err != nil {
+			return fmt.Errorf("service %s: %w", name, err)
+		}
+		config.Profiles = nil
+		translated[name], p.services = config, append(p.services, s)
+	}
+	// The services of other profiles remain available to `compose run`.
+	for _, name := range slices.Sorted(maps.Keys(m.DisabledServices)) {
+		if config, _, err := p.translateService(m.DisabledServices[name]); err != nil {
+			p.warnf("the service %s, whose profile is not active, is left out: %v", name, err)
+		} else {
+			translated[name] = config
+		}
+	}
+	m.Name, m.Services, m.Extensions = loader.NormalizeProjectName(p.Name), translated, nil
+	return nil
+}
+
+func (p *Project) translateService(c types.ServiceConfig) (types.ServiceConfig, service, error) {
+	s := service{name: c.Name, oneShot: p.isOneShot(&c), replicas: c.GetScale(), platform: c.Platform}
+	var err error
+	switch attribute := newerAttribute(&c); {
+	case attribute != "":
+		return c, s, fmt.Errorf("the guest has Compose 2.26, which does not know %s: remove it", attribute)
+	case c.Image == "" || c.PullPolicy == types.PullPolicyBuild || c.PullPolicy == types.PullPolicyNever:
+		return c, s, errors.New("the guest does not build images: push the image to a registry, name it in image, and set no pull_policy")
+	case !platformPattern.MatchString(c.Platform):
+		return c, s, fmt.Errorf("invalid platform %q: use a value such as linux/amd64", c.Platform)
+	case c.Build != nil:
+		p.warnf("the service %s is not built: the guest pulls its image", c.Name)
+	}
+	if s.image, err = reference.ParseNormalizedNamed(c.Image); err != nil {
+		return c, s, fmt.Errorf("invalid image %q: use NAME:TAG, and set the variables that it contains", c.Image)
+	}
+	s.image = reference.TagNameOnly(s.image)
+	c.Build, c.Develop, c.PullPolicy = nil, nil, ""
+	if c, err = p.resolveFiles(c); err == nil {
+		err = p.translateMounts(&c, &s)
+	}
+	return c, s, err
+}
+
+// newerAttribute names an attribute of a service that Debian 13's Compose rejects, or returns "".
+func newerAttribute(c *types.ServiceConfig) string {
+	used := map[string]bool{
+		"pre_start": len(c.PreStart) > 0, "post_start": len(c.PostStart) > 0, "pre_stop": len(c.PreStop) > 0, "gpus": len(c.Gpus) > 0,
+		"provider": c.Provider != nil, "models": len(c.Models) > 0, "use_api_socket": c.UseAPISocket,
+	}
+	for _, network := range c.Networks {
+		if network != nil && (network.GatewayPriority != 0 || network.InterfaceName != "") {
+			return "gw_priority and interface_name"
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		if used[name] {
+			return name
+		}
+	}
+	return ""
+}
+
+// isOneShot reports whether a service that has exited with code 0 has succeeded. A server that was
+// stopped also has that code, so every sign of a server counts.
+func (p *Project) isOneShot(c *types.ServiceConfig) bool {
+	required := false
+	for _, other := range p.model.Services {
+		if d, found := other.DependsOn[c.Name]; d.Condition == types.ServiceConditionCompletedSuccessfully {
+			return true
+		} else if found {
+			required = true
+		}
+	}
+	switch {
+	case len(c.Ports)+len(c.Expose) > 0:
+		return false
+	case c.Restart == "":
+		return !required && c.HealthCheck == nil && len(c.Command)+len(c.Entrypoint) > 0
+	}
+	return c.Restart == types.RestartPolicyNo || strings.HasPrefix(c.Restart, types.RestartPolicyOnFailure)
+}
+
+func (p *Project) addPorts(c *types.ServiceConfig) error {
+	if c.NetworkMode == "host" {
+		p.warnf("the service %s uses the guest's network, so its ports are not listed", c.Name)
+	}
+	for _, port := range c.Ports {
+		number, err := strconv.ParseUint(port.Published, 10, 16)
+		taken := slices.IndexFunc(p.Ports, func(other Port) bool { return other.Number == int32(number) })
+		switch {
+		case port.Protocol != "" && port.Protocol != "tcp":
+			p.warnf("the %s ports of the service %s cannot be reached from outside the guest, because only TCP can be published", strings.ToUpper(port.Protocol), c.Name)
+		case err != nil || number == 0:
+			p.warnf("Docker publishes port %d of the service %s at a port that changes; to expose it, write %[1]d:%[1]d", port.Target, c.Name)
+		case number == sshPort:
+			return fmt.Errorf("port 22 of the guest is for logins: publish another one, as in 2222:%d", port.Target)
+		case taken < 0:
+			p.Ports = append(p.Ports, Port{Service: c.Name, Number: int32(number), Loopback: net.ParseIP(port.HostIP).IsLoopback()})
+		case p.Ports[taken].Service != c.Name && port.HostIP == "":
+			return fmt.Errorf("the service %s also publishes port %d: choose another one", p.Ports[taken].Service, number)
+		}
+	}
+	return nil
+}
