@@ -296,7 +296,7 @@ E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
 e2e: $(if $(filter ./test/console ./internal/testutil/testbrowser,$(E2E_PKGS)),$(BROWSER))
 e2e: $(if $(filter ./test/webapps,$(E2E_PKGS)),needs-webapps $(BROWSER) $(WEBAPPS) $(VITE))
 e2e: $(if $(filter ./internal/backup/% ./test/e2e/backups,$(E2E_PKGS)),needs-test bin/weed)
-e2e: $(if $(filter ./test/standalone,$(E2E_PKGS)),bin/miniflux.app)
+e2e: $(if $(filter ./test/services ./test/standalone,$(E2E_PKGS)),bin/miniflux.app)
 e2e: $(if $(filter ./test/services ./test/standalone ./internal/provider/qemu%,$(E2E_PKGS)),needs-qemu $(SERVICE_IMAGES))
 e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(filter-out ./internal/backup/%,$(E2E_PKGS))),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
 	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
@@ -348,7 +348,7 @@ e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the 
 	$(E2E_TEST) -timeout 45m ./test/debian
 
 .PHONY: e2e-services
-e2e-services: needs-qemu build bin/kubectl $(SERVICE_IMAGES) ## Move, resize, roll back, undelete and lose the recipes in examples/ under a client's writes (requires root)
+e2e-services: needs-qemu build bin/kubectl bin/miniflux.app $(SERVICE_IMAGES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
 	$(E2E_TEST) -timeout 90m ./test/services
 
 .PHONY: e2e-standalone
@@ -401,7 +401,7 @@ BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane
 
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench
-bench: needs-test needs-postgres needs-relay needs-webapps needs-qemu $(BROWSER) bin/weed bin/machine/initrd $(SERVICE_IMAGES) $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
+bench: needs-test needs-postgres needs-relay needs-webapps needs-qemu $(BROWSER) bin/weed bin/miniflux.app bin/machine/initrd $(SERVICE_IMAGES) $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
 	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 90m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
 
 ##@ Check
@@ -411,6 +411,7 @@ bench: needs-test needs-postgres needs-relay needs-webapps needs-qemu $(BROWSER)
 verify: export GOGC := 400
 verify: ## Check formatting, file sizes, modules and generated files, and run the linters
 	hack/verify-files.sh
+	shellcheck internal/compose/guest.sh
 	hack/verify-modules.sh
 	$(GO) mod tidy -diff
 	hack/licenses.sh ./cmd/... >/dev/null
@@ -469,7 +470,7 @@ bin/golangci-lint: hack/tools/go.mod hack/tools/go.sum
 	@mkdir -p bin
 	cd hack/tools && $(FAST_GC) $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/golangci/golangci-lint/v2/cmd/golangci-lint $(CURDIR)/$@
 
-# The version must equal the one in examples/miniflux.yaml.
+# The version must equal the one in examples/miniflux.yaml and examples/compose.
 bin/miniflux.app:
 	GOBIN=$(CURDIR)/bin $(GO) install -ldflags '-s -w' miniflux.app/v2@v2.3.5
 

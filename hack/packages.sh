@@ -42,7 +42,7 @@ curl                         test,standalone                   curl
 jq                           test                              jq
 rsync                        tools                             rsync
 ansible-core                 tools                             ansible-playbook
-postgresql                   postgres,race                     initdb /usr/lib/postgresql/*/bin/initdb
+postgresql                   postgres,race,qemu                initdb /usr/lib/postgresql/*/bin/initdb
 pgbouncer                    postgres,race                     pgbouncer /usr/sbin/pgbouncer
 qemu-utils                   qemu,node                         qemu-img
 gcc                          race,node                         gcc
@@ -50,6 +50,8 @@ qemu-system-x86              qemu,node                         qemu-system-x86_6
 e2fsprogs                    qemu,node                         mke2fs /sbin/mke2fs
 ovmf                         qemu                              /usr/share/OVMF
 crun                         qemu                              crun
+docker-registry              qemu                              docker-registry
+shellcheck                   e2e                               shellcheck
 openssh-server               standalone,relay                  /usr/sbin/sshd
 chromium                     console,standalone                chromium
 caddy                        standalone,webapps                caddy
@@ -58,7 +60,7 @@ containernetworking-plugins  node                              /usr/lib/cni/brid
 iptables                     standalone,node                   iptables
 ipset                        node                              ipset
 conntrack                    node                              conntrack
-busybox-static               console,node                      busybox
+busybox-static               console,node,qemu                 busybox
 iproute2                     standalone,node                   ip
 openssl                      e2e,node                          openssl
 mmdebstrap                   qemu,node                         mmdebstrap
@@ -79,9 +81,13 @@ if [ "$action" = check ]; then
   exit 1
 fi
 apt-get update --quiet
-# The package of Caddy starts a service on port 80, which the tests do not use. Mask it during the installation.
-if [[ " ${missing[*]} " = *" caddy "* && -d /run/systemd/system ]]; then
-  systemctl mask --runtime caddy.service
-  trap 'systemctl unmask --runtime caddy.service; systemctl disable caddy.service' EXIT
+# These packages start a service on a public port, which the tests do not use. Mask it during the installation.
+services=()
+for package in caddy docker-registry; do
+  if [[ " ${missing[*]} " = *" $package "* && -d /run/systemd/system ]]; then services+=("$package.service"); fi
+done
+if [ ${#services[@]} -gt 0 ]; then
+  systemctl mask --runtime "${services[@]}"
+  trap 'systemctl unmask --runtime "${services[@]}"; systemctl disable "${services[@]}"' EXIT
 fi
 DEBIAN_FRONTEND=noninteractive apt-get install --quiet --yes --no-install-recommends "${missing[@]}"

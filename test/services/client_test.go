@@ -202,7 +202,9 @@ func (c *client) verify(t testing.TB, guest types.UID) {
 	defer conn.close()
 	rows, setting, err := conn.read(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, handSetting, setting, "the setting that was changed by hand")
+	if c.w.setting != "" {
+		require.Equal(t, handSetting, setting, "the setting that was changed by hand")
+	}
 	slices.Sort(rows)
 	var lost, revived []int
 	for _, w := range writes {

@@ -4,9 +4,12 @@ package services
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -35,7 +38,7 @@ spec:
         permissions: "0755"
         content: |
           #!/bin/sh
-          exec chroot /opt/redis redis-server --save 3600 1 --protected-mode no --dir /data --dbfilename $1.rdb --port $1
+          LC_ALL=C exec chroot /opt/redis redis-server --save 3600 1 --protected-mode no --dir /data --dbfilename $1.rdb --port $1
       - path: /etc/systemd/system/redis.service
         content: |
           [Service]
@@ -109,3 +112,36 @@ func (w *world) dialRedis(t testing.TB, port string) (r redis) {
 	})
 	return r
 }
+
+type redis struct {
+	conn    net.Conn
+	replies *bufio.Reader
+}
+
+// call sends a command. If the reply is an array, call returns those of its elements that are numbers.
+func (r redis) call(ctx context.Context, command string) (numbers []int, err error) {
+	defer context.AfterFunc(ctx, r.close)()
+	if _, err := fmt.Fprint(r.conn, command, "\r\n"); err != nil {
+		return nil, err
+	}
+	for lines := 1; lines > 0; lines-- {
+		line, err := r.replies.ReadString('\n')
+		if err != nil || line[0] == '-' {
+			return nil, errors.Join(err, errors.New(line))
+		}
+		digits, array := strings.CutPrefix(strings.TrimSpace(line), "*")
+		if n, err := strconv.Atoi(digits); array {
+			lines += 2 * n // each element has a length and a value
+		} else if err == nil {
+			numbers = append(numbers, n)
+		}
+	}
+	return numbers, nil
+}
+
+func (r redis) insert(ctx context.Context, row int) error {
+	_, err := r.call(ctx, fmt.Sprint("RPUSH rows ", row))
+	return err
+}
+
+func (r redis) close() { _ = r.conn.Close() } // the guest may have ended

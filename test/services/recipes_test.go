@@ -3,13 +3,9 @@
 package services
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"strconv"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -65,63 +61,3 @@ func (p postgres) read(ctx context.Context) (rows []int, mib int, err error) {
 }
 
 func (p postgres) close() { _ = p.Close(context.Background()) } // the guest may have ended
-
-var compose = recipe{
-	name:          "compose",
-	printPassword: "sed s/PASSWORD=// /srv/app/.env",
-	setting:       "sed -i 's/--maxmemory [0-9]*/--maxmemory %d/' /srv/app/compose.yaml",
-	applySetting:  "cd /srv/app && docker compose up --detach",
-	connect: func(ctx context.Context, address, password string) (connection, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err != nil {
-			return nil, err
-		}
-		r := redis{conn, bufio.NewReader(conn)}
-		if _, err := r.call(ctx, "AUTH "+password); err != nil {
-			return nil, errors.Join(err, conn.Close())
-		}
-		return r, nil
-	},
-}
-
-type redis struct {
-	conn    net.Conn
-	replies *bufio.Reader
-}
-
-// call sends a command. If the reply is an array, call returns those of its elements that are numbers.
-func (r redis) call(ctx context.Context, command string) (numbers []int, err error) {
-	defer context.AfterFunc(ctx, r.close)()
-	if _, err := fmt.Fprint(r.conn, command, "\r\n"); err != nil {
-		return nil, err
-	}
-	for lines := 1; lines > 0; lines-- {
-		line, err := r.replies.ReadString('\n')
-		if err != nil || line[0] == '-' {
-			return nil, errors.Join(err, errors.New(line))
-		}
-		digits, array := strings.CutPrefix(strings.TrimSpace(line), "*")
-		if n, err := strconv.Atoi(digits); array {
-			lines += 2 * n // each element has a length and a value
-		} else if err == nil {
-			numbers = append(numbers, n)
-		}
-	}
-	return numbers, nil
-}
-
-func (r redis) insert(ctx context.Context, row int) error {
-	_, err := r.call(ctx, fmt.Sprint("RPUSH rows ", row))
-	return err
-}
-
-func (r redis) read(ctx context.Context) (rows []int, mib int, err error) {
-	limit, err := r.call(ctx, "CONFIG GET maxmemory")
-	if err != nil {
-		return nil, 0, err
-	}
-	rows, err = r.call(ctx, "LRANGE rows 0 -1")
-	return rows, limit[0] >> 20, err
-}
-
-func (r redis) close() { _ = r.conn.Close() } // the guest may have ended

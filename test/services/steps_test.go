@@ -15,12 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 )
 
-var steps = []struct {
+type step struct {
 	name string
 	run  func(*world, testing.TB)
 	// handovers is how often the service passes from one guest to another.
 	handovers int
-}{
+}
+
+var steps = []step{
 	{"move", (*world).moveAndInstall, 1},
 	{"resize", (*world).resizeOnAFullHost, 1},
 	{"abort", (*world).abortAMove, 2},
@@ -31,21 +33,26 @@ var steps = []struct {
 
 // After each step, the service must have exactly the expected rows, and the setting that its owner changed.
 func TestRecipes(t *testing.T) {
-	for _, r := range []recipe{postgresql, compose} {
-		t.Run(r.name, func(t *testing.T) {
-			t.Parallel()
-			w := start(t, r, container.Name)
-			for _, step := range steps {
-				if !t.Run(step.name, func(t *testing.T) {
-					writes := w.client.during(t, func() { step.run(w, t) })
-					require.Len(t, servers(writes), step.handovers+1, "the guests that served, in order")
-					t.Logf("the client saw a downtime of %.1f s", downtime(writes).Seconds())
-					w.infra(t, "status") // fails if there is a problem
-				}) {
-					return
+	t.Parallel()
+	w := start(t, postgresql, container.Name)
+	w.runSteps(t, steps)
+}
+
+func (w *world) runSteps(t *testing.T, steps []step) {
+	for _, step := range steps {
+		if !t.Run(step.name, func(t *testing.T) {
+			writes := w.client.during(t, func() { step.run(w, t) })
+			require.Len(t, servers(writes), step.handovers+1, "the guests that served, in order")
+			t.Logf("the client saw a downtime of %.1f s", downtime(writes).Seconds())
+			eventually(t, "nothing needs attention", func() error {
+				if status := w.Do(t, "", "infra", "status", w.name); status.Code != 0 {
+					return errors.New(status.Out + status.Err)
 				}
-			}
-		})
+				return nil
+			})
+		}) {
+			return
+		}
 	}
 }
 

@@ -24,6 +24,7 @@ const (
 	Store       = "PostgreSQL beside etcd"
 	Backups     = "Backups"
 	Services    = "Packaged services"
+	Compose     = "Compose projects"
 	Notify      = "Notifications"
 	Names       = "HTTPS names"
 	Console     = "Console"

@@ -1,0 +1,68 @@
+//go:build e2e
+
+package services
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/test/bench/measure"
+)
+
+// BenchmarkDeploy compares `kubectl infra deploy` with the commands that it replaces.
+func BenchmarkDeploy(b *testing.B) {
+	machine, p := measure.Machine(), deployProject(b)
+	quick := measure.Turns(b, 2, 20,
+		measure.Timed(func(context.Context, int) error { p.deploy(b); return nil }),
+		measure.Timed(func(context.Context, int) error { p.infra(b, "exec", "--", "true"); return nil }))
+
+	updates := measure.Turns(b, 0, 5, p.interruption(func(round int) {
+		p.write(b, "compose.override.yaml", strings.Replace(projectOverride, "{LITERAL:", fmt.Sprintf("{ROUND: %d, LITERAL:", round), 1))
+		p.deploy(b)
+	}), p.interruption(func(round int) {
+		p.ssh(b, fmt.Sprintf("echo '{services: {miniflux: {environment: {ROUND: by-hand-%d}}}}' >/root/edit.yaml", round))
+		p.infra(b, "compose", "--file=/root/edit.yaml", "up", "--detach", "--wait", "miniflux")
+	}))
+
+	compare := func(what, baseline, goal string, times []measure.Times) measure.Row {
+		ours, theirs := times[0].Median(), times[1].Median()
+		row := measure.Row{
+			What: what, Ours: measure.Round(ours).String(), Theirs: fmt.Sprintf("%s: %s", baseline, measure.Round(theirs)), Ratio: ours.Seconds() / theirs.Seconds(), Goal: goal,
+		}
+		row.Log(b)
+		return row
+	}
+	rows := []measure.Row{compare("Interruption by an update", "docker compose up", "≤ 1.2", updates), compare("Unchanged deploy", "exec", "≤ 2", quick)}
+	if *reportPath != "" {
+		require.NoError(b, measure.Report(*reportPath, machine, &measure.Section{Title: measure.Compose, Rows: rows, Intro: fmt.Sprintf("Measured on %s.", machine)}))
+	}
+}
+
+// interruption measures the longest time without an answer from Miniflux during an update.
+func (p *project) interruption(update func(round int)) measure.Side {
+	client := &http.Client{Timeout: 250 * time.Millisecond, Transport: &http.Transport{DisableKeepAlives: true}}
+	return func(ctx context.Context, round int) (longest time.Duration, _ error) {
+		ctx, stop := context.WithCancel(ctx)
+		var probe sync.WaitGroup
+		probe.Go(func() {
+			for last := time.Now(); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+				if response, err := client.Get("http://" + serviceAddress(p.guest.Status.Endpoints) + "/healthcheck"); err == nil {
+					if _ = response.Body.Close(); response.StatusCode == http.StatusOK {
+						longest, last = max(longest, time.Since(last)), time.Now()
+					}
+				}
+			}
+		})
+		update(round)
+		stop()
+		probe.Wait()
+		return longest, nil
+	}
+}
