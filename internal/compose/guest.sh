@@ -280,7 +280,8 @@ command_start() {
   save "$dir/lock.yaml" <<<"$lock"
   [[ $(revision_of active) == "$1" ]] || rm -f "$dir/backup"
   link active "$1"
-  compose "$dir" up --detach --pull never --remove-orphans
+  # In a clone, Compose would advise against the volumes that it has received.
+  compose "$dir" up --detach --pull never --remove-orphans 2>&1 | sed --unbuffered '/but was created for project/d'
   echo "$1" >"$run/up"
 }
 

@@ -164,7 +164,7 @@ func TestCompose(t *testing.T) {
 	p.client.verify(t, p.guest.UID)
 
 	p.deploy(t, "copy", "--from=miniflux@latest", "--registry-auth=auth.json")
-	require.Equal(t, "named\nanonymous", p.Run(t, "infra", "compose", "copy", "exec", "-T", "miniflux", "cat", "/named/state", "/anonymous/state"))
+	require.Equal(t, "named\nanonymous\n", p.Run(t, "infra", "compose", "copy", "exec", "-T", "miniflux", "cat", "/named/state", "/anonymous/state"))
 }
 
 // update changes mounted files. One of them is data, because the service has changed it.
