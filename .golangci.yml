@@ -63,13 +63,16 @@ linters:
       rules:
         util:
           list-mode: lax
-          files: ["**/internal/util/**", "!**/internal/util/compute/**", "!$test"]
+          files: ["**/internal/util/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "utilities depend on nothing else in the module"}]
-        compute:
+        model:
           list-mode: lax
-          files: ["**/internal/util/compute/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "every layer uses these predicates"}]
-          allow: [socialweb.computer/infra-apiserver/pkg/apis]
+          files: ["**/internal/model/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "every layer uses the model"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/model
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
         telemetry:
           list-mode: lax
           files: ["**/internal/telemetry/**", "!$test"]
@@ -107,6 +110,7 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/storage/election
             - socialweb.computer/infra-apiserver/internal/storage/repostore
             - socialweb.computer/infra-apiserver/internal/storage/watchresume
@@ -128,6 +132,7 @@ linters:
           files: ["**/pkg/apis/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the API types do not depend on the server"}]
           allow:
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/lexicons
@@ -139,6 +144,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/guest/userdata
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/storage/lease
             - socialweb.computer/infra-apiserver/internal/storage/repostore
             - socialweb.computer/infra-apiserver/internal/util
@@ -181,6 +187,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/guest/redact
             - socialweb.computer/infra-apiserver/internal/guest/userdata
             - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
@@ -192,6 +199,7 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the server and the controller share these rules, which perform no I/O"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/market/recovery
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated/applyconfiguration
@@ -212,6 +220,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces
             - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
@@ -227,6 +236,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/guest/userdata
             - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
@@ -237,6 +247,7 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/client
             - socialweb.computer/infra-apiserver/internal/market/recovery
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
         notifier:
@@ -245,6 +256,7 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the notifier is only a client of the API"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/client
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
@@ -259,6 +271,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/gateway/proxy
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/lifecycle
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
@@ -284,6 +297,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/kcp
             - socialweb.computer/infra-apiserver/internal/lifecycle
             - socialweb.computer/infra-apiserver/internal/market/recovery
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
@@ -297,6 +311,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/controller/guestlogin
             - socialweb.computer/infra-apiserver/internal/guest
             - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
@@ -309,6 +324,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/controller/framework
             - socialweb.computer/infra-apiserver/internal/controller/hosting
             - socialweb.computer/infra-apiserver/internal/guest
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/pkg/provider$
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
@@ -339,6 +355,7 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis

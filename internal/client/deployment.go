@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
-	restored "socialweb.computer/infra-apiserver/internal/util/origin"
+	restored "socialweb.computer/infra-apiserver/internal/model/origin"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )

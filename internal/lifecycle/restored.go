@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
-	"socialweb.computer/infra-apiserver/internal/util/annotation"
-	"socialweb.computer/infra-apiserver/internal/util/origin"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
+	"socialweb.computer/infra-apiserver/internal/model/origin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 

@@ -8,9 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/util/annotation"
-	"socialweb.computer/infra-apiserver/internal/util/compute"
-	"socialweb.computer/infra-apiserver/internal/util/health"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 

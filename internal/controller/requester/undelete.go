@@ -5,7 +5,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
-	"socialweb.computer/infra-apiserver/internal/util/compute"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 )
 
 // A ComputeContract that undeletes a disk has one attempt, with one bidder. It accepts only a guest

@@ -15,7 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
-	"socialweb.computer/infra-apiserver/internal/util/newaddress"
+	"socialweb.computer/infra-apiserver/internal/model/newaddress"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
 )

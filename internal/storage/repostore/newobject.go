@@ -10,9 +10,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/model/health"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
-	"socialweb.computer/infra-apiserver/internal/util/health"
 )
 
 // createFromRecord handles a record that has no view. It creates an object in any of these cases:

@@ -3,7 +3,7 @@ package decision
 import (
 	"slices"
 
-	"socialweb.computer/infra-apiserver/internal/util/health"
+	"socialweb.computer/infra-apiserver/internal/model/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )

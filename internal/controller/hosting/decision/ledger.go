@@ -1,8 +1,8 @@
 package decision
 
 import (
-	"socialweb.computer/infra-apiserver/internal/util/annotation"
-	"socialweb.computer/infra-apiserver/internal/util/origin"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
+	"socialweb.computer/infra-apiserver/internal/model/origin"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )

@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/lexicons"
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
-	"socialweb.computer/infra-apiserver/internal/util/origin"
+	"socialweb.computer/infra-apiserver/internal/model/origin"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
