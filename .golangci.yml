@@ -256,6 +256,7 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the notifier is only a client of the API"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/client
+            - socialweb.computer/infra-apiserver/internal/controller/framework
             - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util

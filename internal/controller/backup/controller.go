@@ -22,7 +22,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
 const (
@@ -41,6 +40,8 @@ type Config struct {
 	Contracts *rest.Config
 	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
 	Workspaces bool
+	// Informers are those of the process.
+	Informers *framework.Informers
 	// Directory contains the default location of each workspace. The controller does not create it. If it
 	// is empty, every contract needs S3Config or a Secret with an S3 url.
 	Directory string
@@ -62,7 +63,7 @@ type Config struct {
 // requester runs, because the requester waits for it.
 type Controller struct {
 	api           *apiClient
-	factory       framework.InformerFactory
+	informers     *framework.Informers
 	runner        *framework.Runner[Key]
 	reconciler    *Reconciler
 	allWorkspaces bool
@@ -81,17 +82,12 @@ func New(c Config) (*Controller, error) {
 	if api.contracts, err = framework.NewClients(cmp.Or(c.Contracts, c.Server), c.Workspaces); err != nil {
 		return nil, err
 	}
-	seen, err := api.contracts.InformerClient()
-	if err != nil {
-		return nil, err
-	}
-	factory := externalversions.NewSharedInformerFactoryWithOptions(seen, 0, append(framework.InformerOptions(), externalversions.WithTransform(trim))...)
-	api.informer = factory.Socialweb().V1alpha1().ComputeContracts().Informer()
+	api.informer = c.Informers.ComputeContracts()
 	if err := api.informer.AddIndexers(cache.Indexers{indexRepository: byRepository}); err != nil {
 		return nil, err
 	}
 	RegisterMetrics()
-	ctrl := &Controller{api: api, allWorkspaces: c.Workspaces, factory: factory, runner: framework.NewRunner[Key]("infra_backup", workers, clock.RealClock{})}
+	ctrl := &Controller{api: api, allWorkspaces: c.Workspaces, informers: c.Informers, runner: framework.NewRunner[Key]("infra_backup", workers, clock.RealClock{})}
 	places := &locations{
 		directory: c.Directory, s3Config: c.S3Config, quota: c.WorkspaceMaxBytes,
 		secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
@@ -115,7 +111,7 @@ func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-backup"))
 	return c.runner.Run(ctx, &framework.Loop[Key]{
-		Factories: []framework.InformerFactory{c.factory},
+		Factories: []framework.InformerFactory{c.informers},
 		Watches:   []framework.Watch{framework.OnChange(c.api.informer, c.changed)},
 		Tasks:     []func(context.Context){c.updateGauges, c.answerQueries},
 		Reconcile: c.reconciler.Reconcile,
@@ -144,19 +140,6 @@ func (c *Controller) changed(old, current any) {
 
 func relevant(c *v1alpha1.ComputeContract) bool {
 	return c != nil && (compute.DeclaresData(c) || c.Status.Data != nil)
-}
-
-// trim keeps only the identity of a contract without data, so that such a contract costs little memory.
-func trim(o any) (any, error) {
-	c, ok := o.(*v1alpha1.ComputeContract)
-	if !ok {
-		return o, nil
-	}
-	c.ManagedFields, c.Spec.UserData = nil, ""
-	if !relevant(c) {
-		c.Spec, c.Status = v1alpha1.ComputeContractSpec{}, v1alpha1.ComputeContractStatus{}
-	}
-	return c, nil
 }
 
 func byRepository(o any) ([]string, error) {

@@ -20,7 +20,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/generated/hosting/informers/externalversions"
 )
 
 // countWithin is the maximum delay before an offer's guest count is updated. The delay batches the
@@ -46,11 +45,13 @@ type Config struct {
 	// and nil otherwise. While it returns a warning, no offer places bids. Call Controller.Refresh
 	// when the result changes.
 	Unreachable func() *Warning
+	// Informers are those of the process. If it is nil, the controller has its own.
+	Informers *framework.Informers
 }
 
 // Controller bids for the ComputeOffers of a server.
 type Controller struct {
-	factory    externalversions.SharedInformerFactory
+	informers  *framework.Informers
 	api        *apiClient
 	runner     *framework.Runner[Key]
 	reconciler *Reconciler
@@ -75,16 +76,15 @@ func New(c Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen, err := clients.HostingInformerClient()
+	informers, err := c.Informers.OrNew(c.Server, nil, c.Workspaces)
 	if err != nil {
 		return nil, err
 	}
 	ctrl := &Controller{
-		factory: externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.HostingInformerOptions()...),
-		runner:  framework.NewRunner[Key]("infra_bidder", c.Workers, c.Clock), network: c.Network, following: map[Key]context.CancelFunc{},
+		informers: informers,
+		runner:    framework.NewRunner[Key]("infra_bidder", c.Workers, c.Clock), network: c.Network, following: map[Key]context.CancelFunc{},
 	}
-	kinds := ctrl.factory.Hosting().V1alpha1()
-	ctrl.api = &apiClient{clients: clients, offers: kinds.ComputeOffers().Informer(), deployments: kinds.ManagedDeployments().Informer()}
+	ctrl.api = &apiClient{clients: clients, offers: informers.ComputeOffers(), deployments: informers.ManagedDeployments()}
 	if err := ctrl.api.deployments.AddIndexers(cache.Indexers{indexOffer: byOffer}); err != nil {
 		return nil, fmt.Errorf("add index: %w", err)
 	}
@@ -122,7 +122,7 @@ func (c *Controller) Run(ctx context.Context) error {
 		}
 	}}
 	return c.runner.Run(ctx, &framework.Loop[Key]{
-		Factories: []framework.InformerFactory{c.factory},
+		Factories: []framework.InformerFactory{c.informers},
 		Watches:   []framework.Watch{{Informer: c.api.offers, Handler: handler}, {Informer: c.api.deployments, Handler: handler}},
 		Tasks:     []func(context.Context){c.vouches.Run},
 		Reconcile: c.reconciler.Reconcile,

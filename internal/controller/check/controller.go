@@ -20,7 +20,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
 const fieldManager = "infra-check"
@@ -31,6 +30,8 @@ type Config struct {
 	Contracts *rest.Config
 	// Workspaces makes the controller manage all workspaces.
 	Workspaces bool
+	// Informers are those of the process.
+	Informers *framework.Informers
 	// AllowPrivate allows guests at loopback, link-local and private addresses.
 	AllowPrivate bool
 	// Locks must be the table that the backup controller uses.
@@ -42,7 +43,7 @@ type key = framework.ContractKey
 // Controller runs the checks of a server's ComputeContracts.
 type Controller struct {
 	login      guestlogin.Login
-	factory    framework.InformerFactory
+	informers  *framework.Informers
 	informer   cache.SharedIndexInformer
 	runner     *framework.Runner[key]
 	reconciler *Reconciler
@@ -54,14 +55,9 @@ func New(config Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen, err := clients.InformerClient()
-	if err != nil {
-		return nil, err
-	}
-	factory := externalversions.NewSharedInformerFactoryWithOptions(seen, 0, append(framework.InformerOptions(), externalversions.WithTransform(trim))...)
 	c := &Controller{
-		login:   guestlogin.Login{Contracts: clients, Dialer: pdsnet.NewDialer(config.AllowPrivate)},
-		factory: factory, informer: factory.Socialweb().V1alpha1().ComputeContracts().Informer(),
+		login:     guestlogin.Login{Contracts: clients, Dialer: pdsnet.NewDialer(config.AllowPrivate)},
+		informers: config.Informers, informer: config.Informers.ComputeContracts(),
 		runner: framework.NewRunner[key]("infra_check", 0, clock.RealClock{}),
 	}
 	c.reconciler = NewReconciler(c, monitorsWith(c.dial, config.Locks, c.runner.Queue.Add), clock.RealClock{})
@@ -75,7 +71,7 @@ func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 func (c *Controller) Run(ctx context.Context) error {
 	defer c.reconciler.stop()
 	return c.runner.Run(klog.NewContext(ctx, klog.FromContext(ctx).WithName(fieldManager)), &framework.Loop[key]{
-		Factories: []framework.InformerFactory{c.factory},
+		Factories: []framework.InformerFactory{c.informers},
 		Watches:   []framework.Watch{framework.OnChange(c.informer, c.changed)},
 		Reconcile: c.reconciler.Reconcile,
 	})
@@ -94,17 +90,6 @@ func (c *Controller) changed(old, current any) {
 func relevant(c *v1alpha1.ComputeContract) bool {
 	hasResult := c.Status.ChecksDigest != "" || meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionRoutesOpen) != nil
 	return hasResult || len(c.Spec.Checks) > 0 || c.Annotations[v1alpha1.AnnotationRoutePorts] != ""
-}
-
-// trim keeps only the metadata of a contract that is not relevant, so that it costs little memory.
-func trim(o any) (any, error) {
-	if c, ok := o.(*v1alpha1.ComputeContract); ok {
-		c.ManagedFields = nil
-		if !relevant(c) {
-			c.Spec, c.Status = v1alpha1.ComputeContractSpec{}, v1alpha1.ComputeContractStatus{}
-		}
-	}
-	return o, nil
 }
 
 // Contract implements Environment.

@@ -20,7 +20,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
 const (
@@ -38,8 +37,10 @@ type Secrets interface {
 
 // Config configures a Controller.
 type Config struct {
-	// Server has the deployments. Contracts is the server of the ComputeContracts, if that is another one.
-	Server, Contracts *rest.Config
+	// Contracts is the API server that has the ComputeContracts.
+	Contracts *rest.Config
+	// Informers are those of the process.
+	Informers *framework.Informers
 	// Workspaces makes the controller manage all workspaces.
 	Workspaces bool
 	// AllowPrivate allows guests at loopback, link-local and private addresses.
@@ -55,7 +56,7 @@ type key = framework.ContractKey
 // Controller delivers changes to the guests of a server's ComputeContracts.
 type Controller struct {
 	login                        guestlogin.Login
-	factories                    []framework.InformerFactory
+	informers                    *framework.Informers
 	infras, ephemeral, contracts cache.SharedIndexInformer
 	runner                       *framework.Runner[key]
 	reconciler                   *Reconciler
@@ -63,21 +64,15 @@ type Controller struct {
 
 // New returns a Controller. It does not contact the server.
 func New(config Config) (*Controller, error) {
-	_, deployments, err := connect(config.Server, config.Workspaces)
+	clients, err := framework.NewClients(config.Contracts, config.Workspaces)
 	if err != nil {
 		return nil, err
 	}
-	clients, contracts, err := connect(cmp.Or(config.Contracts, config.Server), config.Workspaces)
-	if err != nil {
-		return nil, err
-	}
+	informers := config.Informers
 	c := &Controller{
 		login:     guestlogin.Login{Contracts: clients, Dialer: pdsnet.NewDialer(config.AllowPrivate)},
-		factories: []framework.InformerFactory{deployments, contracts},
-		infras:    deployments.Socialweb().V1alpha1().Infras().Informer(),
-		ephemeral: deployments.Socialweb().V1alpha1().EphemeralInfras().Informer(),
-		contracts: contracts.Socialweb().V1alpha1().ComputeContracts().Informer(),
-		runner:    framework.NewRunner[key]("infra_delivery", workers, clock.RealClock{}),
+		informers: informers, infras: informers.Infras(), ephemeral: informers.EphemeralInfras(), contracts: informers.ComputeContracts(),
+		runner: framework.NewRunner[key]("infra_delivery", workers, clock.RealClock{}),
 	}
 	c.reconciler = NewReconciler(c, config.Secrets, config.Bidders, clock.RealClock{})
 	return c, c.contracts.AddIndexers(cache.Indexers{indexOwner: func(o any) ([]string, error) {
@@ -89,25 +84,13 @@ func New(config Config) (*Controller, error) {
 	}})
 }
 
-func connect(server *rest.Config, workspaces bool) (*framework.Clients, externalversions.SharedInformerFactory, error) {
-	clients, err := framework.NewClients(server, workspaces)
-	if err != nil {
-		return nil, nil, err
-	}
-	seen, err := clients.InformerClient()
-	if err != nil {
-		return nil, nil, err
-	}
-	return clients, externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.InformerOptions()...), nil
-}
-
 // Ready returns a channel that is closed when the caches have synced.
 func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
 // Run runs the controller until ctx is canceled, and waits for it to stop. Call it only once.
 func (c *Controller) Run(ctx context.Context) error {
 	return c.runner.Run(klog.NewContext(ctx, klog.FromContext(ctx).WithName(fieldManager)), &framework.Loop[key]{
-		Factories: c.factories,
+		Factories: []framework.InformerFactory{c.informers},
 		Watches: []framework.Watch{
 			framework.OnChange(c.infras, c.deploymentChanged),
 			framework.OnChange(c.ephemeral, c.deploymentChanged),

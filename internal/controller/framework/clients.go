@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/utils/lru"
@@ -15,7 +16,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 	socialweb "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
-	hostingversioned "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
 	hostingscheme "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/scheme"
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
@@ -95,7 +95,7 @@ func (c *Clients) in(workspace string) (*workspaceClients, error) {
 
 // InformerClient returns a client that reads all workspaces and sets each object's namespace to its workspace.
 func (c *Clients) InformerClient() (versioned.Interface, error) {
-	r, err := c.rest(c.all(), v1alpha1.SchemeGroupVersion, namespacingCodecs{scheme.Codecs.WithoutConversion()})
+	r, err := c.informerREST(v1alpha1.SchemeGroupVersion, scheme.Codecs)
 	if err != nil {
 		return nil, err
 	}
@@ -105,25 +105,13 @@ func (c *Clients) InformerClient() (versioned.Interface, error) {
 	}{Interface: versioned.New(r)}, nil
 }
 
-// HostingInformerClient is like InformerClient, for the group hosting.socialweb.computer.
-func (c *Clients) HostingInformerClient() (hostingversioned.Interface, error) {
-	r, err := c.rest(c.all(), hostingv1alpha1.SchemeGroupVersion, namespacingCodecs{hostingscheme.Codecs.WithoutConversion()})
-	if err != nil {
-		return nil, err
-	}
-	return struct {
-		hostingversioned.Interface
-		cachedReads
-	}{Interface: hostingversioned.New(r)}, nil
-}
-
-// all returns the workspace that informers watch, which is the wildcard if the server
-// has workspaces.
-func (c *Clients) all() string {
+// informerREST returns a client that reads all workspaces.
+func (c *Clients) informerREST(gv schema.GroupVersion, codecs serializer.CodecFactory) (rest.Interface, error) {
+	workspace := ""
 	if c.workspaces {
-		return allWorkspaces
+		workspace = allWorkspaces
 	}
-	return ""
+	return c.rest(workspace, gv, namespacingCodecs{codecs.WithoutConversion()})
 }
 
 // cachedReads disables streaming lists, so that the server answers an informer's list requests from

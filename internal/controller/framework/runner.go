@@ -70,9 +70,7 @@ func (r *Runner[K]) Run(ctx context.Context, loop *Loop[K]) error {
 	defer r.Queue.ShutDown()
 	synced := make([]cache.DoneChecker, 0, len(loop.Watches))
 	for _, w := range loop.Watches {
-		if err := w.Informer.SetWatchErrorHandlerWithContext(logWatchError); err != nil {
-			return fmt.Errorf("set watch error handler: %w", err)
-		}
+		_ = w.Informer.SetWatchErrorHandlerWithContext(logWatchError) // A shared informer that already runs has that handler.
 		if _, err := w.Informer.AddEventHandler(w.Handler); err != nil {
 			return fmt.Errorf("add event handler: %w", err)
 		}

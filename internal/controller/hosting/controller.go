@@ -11,7 +11,6 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
-	"socialweb.computer/infra-apiserver/pkg/generated/hosting/informers/externalversions"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -33,11 +32,13 @@ type Config struct {
 	Clock clock.WithTicker
 	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int
+	// Informers are those of the process. If it is nil, the controller has its own.
+	Informers *framework.Informers
 }
 
 // Controller reconciles the ManagedDeployments of a server.
 type Controller struct {
-	factory     externalversions.SharedInformerFactory
+	informers   *framework.Informers
 	informer    cache.SharedIndexInformer
 	reconciler  *Reconciler
 	runner      *framework.Runner[Key]
@@ -64,22 +65,22 @@ func New(c Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen, err := clients.HostingInformerClient()
+	informers, err := c.Informers.OrNew(c.Server, nil, c.Workspaces)
 	if err != nil {
 		return nil, err
 	}
 	ctrl := &Controller{
-		factory: externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.HostingInformerOptions()...),
-		runner:  framework.NewRunner[Key]("infra_hosting", c.Workers, c.Clock),
+		informers: informers,
+		runner:    framework.NewRunner[Key]("infra_hosting", c.Workers, c.Clock),
 	}
-	ctrl.informer = ctrl.factory.Hosting().V1alpha1().ManagedDeployments().Informer()
+	ctrl.informer = informers.ManagedDeployments()
 	ctrl.reconciler = NewReconciler(&apiClient{clients}, ctrl.cached, ctrl.keys, c.Providers, c.Host, c.Clock)
 	ctrl.reconciler.guestLog.handle = c.Handle
 	ctrl.usageQueue = framework.NewQueue[Key]("infra_hosting_disk_usage", c.Clock)
 	RegisterMetrics()
 	ctrl.orphans = &orphanReconciler{cached: ctrl.cached, providers: c.Providers, known: sets.New[hostedKey]()}
 	ctrl.orphanQueue = framework.NewQueue[hostedKey]("infra_hosting_orphans", c.Clock)
-	offers := ctrl.factory.Hosting().V1alpha1().ComputeOffers().Informer()
+	offers := informers.ComputeOffers()
 	if ctrl.pools, err = newPoolController(&c, clients, offers, ctrl.informer); err != nil {
 		return nil, err
 	}
@@ -126,7 +127,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	defer c.kept.queue.ShutDown()
 	defer c.health.queue.ShutDown()
 	return c.runner.Run(ctx, &framework.Loop[Key]{
-		Factories: []framework.InformerFactory{c.factory},
+		Factories: []framework.InformerFactory{c.informers},
 		Watches:   []framework.Watch{framework.OnChange(c.informer, c.changed)},
 		Setup:     c.watchProviders,
 		Tasks: []func(context.Context){

@@ -13,7 +13,7 @@ import (
 )
 
 // indexOffer indexes deployments by the workspace and the name of their offer.
-const indexOffer = "offer"
+const indexOffer = "pool"
 
 // poolController connects a poolReconciler to the informers. It has its own cache of offers. The
 // hosting controller starts to reconcile deployments even if that cache has not synced yet.

@@ -39,6 +39,8 @@ type Config struct {
 	Recorder events.EventRecorder
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
+	// Informers are those of the process. If it is nil, the controller has its own.
+	Informers *framework.Informers
 }
 
 // Controller reconciles the deployments of a server.
@@ -69,7 +71,11 @@ func New(c Config) (*Controller, error) {
 			return nil, err
 		}
 	}
-	seen, err := newInformers(deployments, contracts)
+	shared, err := c.Informers.OrNew(c.Server, c.Contracts, c.Workspaces)
+	if err != nil {
+		return nil, err
+	}
+	seen, err := newInformers(shared)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +110,7 @@ func (c *Controller) Run(ctx context.Context) error {
 		defer resetWorkspaceStates() // The next leader counts again.
 	}
 	return c.runner.Run(ctx, &framework.Loop[Key]{
-		Factories: []framework.InformerFactory{c.informers.deployments, c.informers.contracts},
+		Factories: []framework.InformerFactory{c.informers.shared},
 		Watches:   c.handlers().watches(),
 		Tasks:     tasks,
 		Reconcile: c.reconciler.reconcile,

@@ -9,18 +9,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
 // These are the names of the informers' indexes.
 const (
-	indexOwner = "owner" // ComputeContracts by the uid of their deployment
-	indexRepo  = "repo"  // deployments by workspace/AtprotoRepo
+	indexOwner = "holder" // ComputeContracts by the uid of their deployment
+	indexRepo  = "repo"   // deployments by workspace/AtprotoRepo
 )
 
-// informers implements Cache with the generated informers.
+// informers implements Cache with informers.
 type informers struct {
-	deployments, contracts externalversions.SharedInformerFactory
+	shared *framework.Informers
 
 	infras, ephemerals       cache.SharedIndexInformer
 	computeContracts         cache.SharedIndexInformer
@@ -30,24 +29,11 @@ type informers struct {
 
 var _ Cache = (*informers)(nil)
 
-func newInformers(deployments, contracts *framework.Clients) (*informers, error) {
-	seen, err := deployments.InformerClient()
-	if err != nil {
-		return nil, err
+func newInformers(shared *framework.Informers) (*informers, error) {
+	i := &informers{
+		shared: shared, infras: shared.Infras(), ephemerals: shared.EphemeralInfras(), repos: shared.AtprotoRepos(),
+		collections: shared.InfraCollections(), ephemeralCs: shared.EphemeralInfraCollections(), computeContracts: shared.ComputeContracts(),
 	}
-	i := &informers{deployments: externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.InformerOptions()...)}
-	i.contracts = i.deployments
-	if contracts != deployments {
-		if seen, err = contracts.InformerClient(); err != nil {
-			return nil, err
-		}
-		i.contracts = externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.InformerOptions()...)
-	}
-	ours := i.deployments.Socialweb().V1alpha1()
-	i.infras, i.ephemerals = ours.Infras().Informer(), ours.EphemeralInfras().Informer()
-	i.repos = ours.AtprotoRepos().Informer()
-	i.collections, i.ephemeralCs = ours.InfraCollections().Informer(), ours.EphemeralInfraCollections().Informer()
-	i.computeContracts = i.contracts.Socialweb().V1alpha1().ComputeContracts().Informer()
 	for _, informer := range []cache.SharedIndexInformer{i.infras, i.ephemerals} {
 		if err := informer.AddIndexers(cache.Indexers{indexRepo: byRepo}); err != nil {
 			return nil, fmt.Errorf("add index: %w", err)

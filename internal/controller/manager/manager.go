@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/controller/check"
 	"socialweb.computer/infra-apiserver/internal/controller/delivery"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
@@ -97,6 +98,7 @@ type Manager struct {
 	Bidder    *bidder.Controller
 
 	controllers []controller
+	informers   *framework.Informers
 	network     *market.Network
 	handles     *atproto.Handles
 	relay       *relay.Tunnel
@@ -111,6 +113,11 @@ type controller interface {
 // New creates the controllers, but does not start them.
 func New(ctx context.Context, c Config) (*Manager, error) {
 	m := &Manager{ready: make(chan struct{})}
+	informers, err := framework.NewInformers(c.Server, c.Contracts, c.Workspaces)
+	if err != nil {
+		return nil, err
+	}
+	m.informers = informers
 	var errs []error
 	add := func(created controller, err error) {
 		m.controllers, errs = append(m.controllers, created), append(errs, err)
@@ -118,27 +125,26 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 	if c.Deployments {
 		add(infra.New(infra.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Workers: c.Workers, Recorder: c.Recorder, KCP: c.KCP, Clock: c.Clock,
-			GatewayURL: c.GatewayURL,
+			GatewayURL: c.GatewayURL, Informers: informers,
 		}))
 	}
 	if c.Requester != nil || c.Bidder {
 		m.network = c.Network.connect()
 	}
-	var err error
 	if c.Requester != nil {
 		m.Requester, err = requester.New(requester.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Workers: c.Workers, Recorder: c.Recorder,
-			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets,
+			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets, Informers: informers,
 		})
 		add(m.Requester, err)
 		add(delivery.New(delivery.Config{
-			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, AllowPrivate: c.Requester.AllowPrivate, Secrets: c.Secrets, Bidders: m.Requester.Bidders,
+			Contracts: cmp.Or(c.Contracts, c.Server), Informers: informers, Workspaces: c.Workspaces, AllowPrivate: c.Requester.AllowPrivate, Secrets: c.Secrets, Bidders: m.Requester.Bidders,
 		}))
 		locks := &guestlock.Table{}
-		add(check.New(check.Config{Contracts: cmp.Or(c.Contracts, c.Server), Workspaces: c.Workspaces, AllowPrivate: c.Requester.AllowPrivate, Locks: locks}))
+		add(check.New(check.Config{Contracts: cmp.Or(c.Contracts, c.Server), Informers: informers, Workspaces: c.Workspaces, AllowPrivate: c.Requester.AllowPrivate, Locks: locks}))
 		// The backup controller keeps its own number of workers, because each worker holds a transfer's buffers.
 		add(backup.New(backup.Config{
-			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets,
+			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets, Informers: informers,
 			Directory: c.Backups.Dir, S3Config: c.Backups.S3Config, WorkspaceMaxBytes: c.Backups.WorkspaceMaxBytes,
 			AllowPrivateStorage: c.Backups.AllowPrivate, AllowPrivateGuests: c.Requester.AllowPrivate, Locks: locks,
 		}))
@@ -150,12 +156,13 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 	if c.Bidder {
 		m.Bidder, err = bidder.New(bidder.Config{
 			Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Network: m.network, Warning: c.Providers.warning, Unreachable: c.unreachable,
+			Informers: informers,
 		})
 		m.relay = c.Relay
 		add(m.Bidder, err)
 	}
 	if len(c.Providers) > 0 {
-		config := hosting.Config{Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Host: c.Host, Providers: c.Providers}
+		config := hosting.Config{Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Host: c.Host, Providers: c.Providers, Informers: informers}
 		if m.network != nil { // Otherwise this process contacts no other account, and logs only DIDs.
 			m.handles = c.Network.handles()
 			config.Handle = func(ctx context.Context, did string) string { return m.handles.Lookup(ctx, []string{did})[did] }
@@ -164,7 +171,7 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 	}
 	if c.Notify != nil {
 		add(notifier.New(notifier.Config{
-			Server: c.Server, Contracts: c.Contracts, Receivers: *c.Notify,
+			Server: c.Server, Informers: informers, Receivers: *c.Notify,
 			Renting: c.Deployments || c.Requester != nil,
 			Hosting: c.Bidder || len(c.Providers) > 0,
 		}))
@@ -206,6 +213,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		defer m.handles.Close()
 	}
 	g, ctx := errgroup.WithContext(ctx)
+	m.informers.StartWithContext(ctx)
 	for _, c := range m.controllers {
 		g.Go(func() error { return c.Run(ctx) })
 	}

@@ -3,6 +3,7 @@ package notifier
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,7 +20,7 @@ import (
 // restart. A process with the other role can share the list, so each one touches only the kinds that it reads.
 
 func (n *Notifier) reads(kind string) bool {
-	return slices.ContainsFunc(n.kinds(), func(k *client.Kind) bool { return k.Name == kind })
+	return slices.ContainsFunc(slices.Collect(maps.Keys(n.kinds)), func(k *client.Kind) bool { return k.Name == kind })
 }
 
 // resume takes over what an earlier process has stored.

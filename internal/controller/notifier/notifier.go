@@ -1,21 +1,23 @@
 // Package notifier reports the problems of the default workspace: it keeps a gauge, sends messages
-// to one URL, and pings another. It shares nothing with the controllers, so it cannot delay them.
+// to one URL, and pings another. It only reads the caches of the controllers, so it cannot delay them.
 //
 // The notifier stores whether a delivery fails, and which problems it has reported.
 package notifier
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -32,8 +34,10 @@ const (
 
 // Config configures a Notifier.
 type Config struct {
-	// Server is the API server. Contracts is the server of the ComputeContracts, if that is another one.
-	Server, Contracts *rest.Config
+	// Server is the API server.
+	Server *rest.Config
+	// Informers are those of the process. If it is nil, the notifier has its own.
+	Informers *framework.Informers
 	// Renting and Hosting select the kinds to read, because each role has its own permissions.
 	Renting, Hosting bool
 	Receivers        Receivers
@@ -43,11 +47,12 @@ type Config struct {
 
 // Notifier reports problems.
 type Notifier struct {
-	config         Config
-	api, contracts *client.Client
-	awake          *awake.Tracker
-	schedule       schedule
-	notify, ping   delivery
+	config       Config
+	api          *client.Client
+	kinds        map[*client.Kind]*framework.Informer
+	awake        *awake.Tracker
+	schedule     schedule
+	notify, ping delivery
 	// stored is this process's part of status.notified.
 	stored []v1alpha1.NotifiedProblem
 }
@@ -61,12 +66,19 @@ func New(c Config) (*Notifier, error) {
 	if err != nil {
 		return nil, err
 	}
-	contracts, err := client.New(cmp.Or(c.Contracts, c.Server))
-	if err != nil {
+	if c.Informers, err = c.Informers.OrNew(c.Server, nil, false); err != nil {
 		return nil, err
 	}
+	kinds := map[*client.Kind]*framework.Informer{client.AtprotoRepos: c.Informers.AtprotoRepos()}
+	if c.Renting {
+		kinds[client.Infras], kinds[client.EphemeralInfras] = c.Informers.Infras(), c.Informers.EphemeralInfras()
+		kinds[client.ComputeContracts] = c.Informers.ComputeContracts()
+	}
+	if c.Hosting {
+		kinds[client.ComputeOffers], kinds[client.ManagedDeployments] = c.Informers.ComputeOffers(), c.Informers.ManagedDeployments()
+	}
 	return &Notifier{
-		config: c, api: api, contracts: contracts, awake: awake.NewTracker(c.Clock), schedule: schedule{entries: map[string]*entry{}},
+		config: c, api: api, kinds: kinds, awake: awake.NewTracker(c.Clock), schedule: schedule{entries: map[string]*entry{}},
 		notify: delivery{condition: problem.ConditionNotifyFailed}, ping: delivery{condition: problem.ConditionPingFailed},
 	}, nil
 }
@@ -84,24 +96,18 @@ func (n *Notifier) Run(ctx context.Context) error {
 	defer tasks.Wait()
 	defer setGauge(nil)
 	tasks.Go(func() { n.awake.Run(ctx) })
-	objects := newMirror(n.kinds())
-	for _, k := range n.kinds() {
-		source := n.api
-		if k == client.ComputeContracts {
-			source = n.contracts
-		}
-		tasks.Go(func() { source.Follow(ctx, k, objects) })
+	n.config.Informers.StartWithContext(ctx)
+	for _, informer := range n.kinds {
+		informer.AwaitAnswer(ctx)
 	}
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-objects.answered:
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // the process stops
 	}
 	if n.config.Receivers.URLFile != "" {
-		n.resume(objects.workspace().Repos)
+		n.resume(n.workspace().Repos)
 	}
 	for {
-		n.check(ctx, objects.workspace())
+		n.check(ctx, n.workspace())
 		select {
 		case <-ctx.Done():
 			return nil
@@ -110,15 +116,17 @@ func (n *Notifier) Run(ctx context.Context) error {
 	}
 }
 
-func (n *Notifier) kinds() []*client.Kind {
-	kinds := []*client.Kind{client.AtprotoRepos}
-	if n.config.Renting {
-		kinds = append(kinds, problem.RentingKinds...)
+// workspace returns the last known objects. A failed list removes none, so an outage ends no problem.
+func (n *Notifier) workspace() *problem.Workspace {
+	w := problem.NewWorkspace()
+	for kind, informer := range n.kinds {
+		w.AddError(kind, informer.Err())
+		objects, _ := informer.GetIndexer().ByIndex(cache.NamespaceIndex, framework.DefaultWorkspace) // The index exists.
+		for _, obj := range objects {
+			w.Add(obj.(runtime.Object))
+		}
 	}
-	if n.config.Hosting {
-		kinds = append(kinds, problem.HostingKinds...)
-	}
-	return kinds
+	return w
 }
 
 func (n *Notifier) check(ctx context.Context, w *problem.Workspace) {

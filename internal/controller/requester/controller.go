@@ -3,7 +3,6 @@ package requester
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -16,7 +15,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
 // Config configures a Controller.
@@ -39,12 +37,14 @@ type Config struct {
 	Clock clock.WithTicker
 	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int
+	// Informers are those of the process. If it is nil, the controller has its own.
+	Informers *framework.Informers
 }
 
 // Controller fulfills the ComputeContracts of a server.
 type Controller struct {
 	api        *apiClient
-	factories  []framework.InformerFactory
+	informers  *framework.Informers
 	runner     *framework.Runner[Key]
 	reconciler *Reconciler
 	followers  *market.Followers[Key]
@@ -94,7 +94,11 @@ func New(c Config) (*Controller, error) {
 	}
 	RegisterMetrics()
 	ctrl := &Controller{api: api, activity: &framework.Activity{Clock: c.Clock}, runner: framework.NewRunner[Key]("infra_requester", c.Workers, c.Clock)}
-	if err := ctrl.createInformers(); err != nil {
+	if ctrl.informers, err = c.Informers.OrNew(c.Server, c.Contracts, c.Workspaces); err != nil {
+		return nil, err
+	}
+	api.repoInformer, api.contractInformer = ctrl.informers.AtprotoRepos(), ctrl.informers.ComputeContracts()
+	if err := api.contractInformer.AddIndexers(cache.Indexers{indexOwner: byOwner}); err != nil {
 		return nil, err
 	}
 	enqueue := func(k Key) { ctrl.runner.Queue.Add(k) }
@@ -111,22 +115,6 @@ func New(c Config) (*Controller, error) {
 		Poller: &market.Poller[Key]{}, Maintenance: ctrl.prober.maintenance, Failure: ctrl.prober.failure, AwakeSince: ctrl.runner.Awake.Since,
 	})
 	return ctrl, nil
-}
-
-// createInformers sets up the informers, which may watch two different servers.
-func (c *Controller) createInformers() error {
-	var factories []externalversions.SharedInformerFactory
-	for _, of := range slices.Compact([]*framework.Clients{c.api.repos, c.api.contracts}) {
-		seen, err := of.InformerClient()
-		if err != nil {
-			return err
-		}
-		factory := externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.InformerOptions()...)
-		factories, c.factories = append(factories, factory), append(c.factories, factory)
-	}
-	c.api.repoInformer = factories[0].Socialweb().V1alpha1().AtprotoRepos().Informer()
-	c.api.contractInformer = factories[len(factories)-1].Socialweb().V1alpha1().ComputeContracts().Informer()
-	return c.api.contractInformer.AddIndexers(cache.Indexers{indexOwner: byOwner})
 }
 
 // Ready returns a channel that is closed when the caches have synced.
@@ -153,7 +141,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	defer orphanedGuests.Set(0)
 	defer abandonedGuests.Set(0)
 	return c.runner.Run(ctx, &framework.Loop[Key]{
-		Factories: c.factories,
+		Factories: []framework.InformerFactory{c.informers},
 		Watches: []framework.Watch{
 			{Informer: c.api.contractInformer, Handler: cache.ResourceEventHandlerFuncs{AddFunc: c.enqueueContract, UpdateFunc: c.contractChanged, DeleteFunc: c.contractDeleted}},
 			{Informer: c.api.contractInformer, Handler: c.prober.handler(ctx)},

@@ -49,7 +49,7 @@ const (
 )
 
 // indexOwner finds ComputeContracts by workspace and owner.
-const indexOwner = "owner"
+const indexOwner = "siblings"
 
 // peerList returns the list of peers for the contract's guest, with one line for each endpoint. It
 // returns nil if the guest has never had a peer.
