@@ -126,5 +126,10 @@ func (r routes) guestFor(host string) *v1alpha1.ComputeContract {
 
 // serving returns the running guest of a contract, or nil.
 func (r routes) serving(d *lifecycle.Deployment, contract string) *v1alpha1.ComputeContract {
-	return d.Serving(contract, func(name string) []any { return lookup(r.contracts, name) })
+	return d.Serving(contract, func(name string) (found []*v1alpha1.ComputeContract) {
+		for _, o := range lookup(r.contracts, name) {
+			found = append(found, o.(*v1alpha1.ComputeContract))
+		}
+		return found
+	})
 }

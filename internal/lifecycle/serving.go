@@ -8,7 +8,7 @@ import (
 // Serving returns the guest to which a contract's routes and connections lead, or nil. The new guest of a move
 // serves as soon as it is Active, because status.requests names it only after its user data has run. The
 // function named returns the cached ComputeContracts that may have a name.
-func (d *Deployment) Serving(contract string, named func(string) []any) *v1alpha1.ComputeContract {
+func (d *Deployment) Serving(contract string, named func(string) []*v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
 	c := d.guestOf(d.request(contract), named)
 	if c != nil && c.Spec.DataRole == v1alpha1.DataFenced {
 		if c = d.guestOf(d.replacement(contract), named); c != nil && c.Spec.DataRole != v1alpha1.DataActive {
@@ -28,12 +28,11 @@ func (d *Deployment) Serving(contract string, named func(string) []any) *v1alpha
 
 // guestOf returns the ComputeContract of an entry, or nil. A matching name is not enough, because another
 // deployment's ComputeContract can have that name.
-func (d *Deployment) guestOf(entry *v1alpha1.ContractRequest, named func(string) []any) *v1alpha1.ComputeContract {
+func (d *Deployment) guestOf(entry *v1alpha1.ContractRequest, named func(string) []*v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
 	if !inEffect(entry) {
 		return nil
 	}
-	for _, o := range named(entry.ComputeContract) {
-		c := o.(*v1alpha1.ComputeContract)
+	for _, c := range named(entry.ComputeContract) {
 		owned := entry.UID == "" && c.Name == entry.ComputeContract && d.Owns(c)
 		if entry.UID == c.UID || owned {
 			return c

@@ -114,11 +114,8 @@ func (a healthAPI) Deployment(c *contract) *lifecycle.Deployment {
 	return nil
 }
 
-func (a healthAPI) Guests(d *lifecycle.Deployment) (guests []any) {
-	for _, c := range controllerCache(a).ContractsOf(d.UID) {
-		guests = append(guests, c)
-	}
-	return guests
+func (a healthAPI) Guests(d *lifecycle.Deployment) []*contract {
+	return controllerCache(a).ContractsOf(d.UID)
 }
 
 // UpdateStatus replaces the real time of each new transition with the simulated time.
@@ -134,8 +131,8 @@ func (a healthAPI) UpdateStatus(ctx context.Context, c *contract) error {
 	return err
 }
 
-func (a healthAPI) Dial(_ context.Context, c *contract) (delivery.Agent, error) {
-	return agentSession{a.site, c}, nil
+func (a healthAPI) Borrow(_ context.Context, c *contract) (delivery.Agent, func(), error) {
+	return agentSession{a.site, c}, func() {}, nil
 }
 
 // agentSession implements delivery.Agent.
@@ -159,4 +156,7 @@ func (s agentSession) Update(ctx context.Context, u guest.Update) (guest.Setting
 	})
 }
 
-func (agentSession) Close() error { return nil }
+func (s agentSession) WritePeers(ctx context.Context, _ []byte) error {
+	_, err := s.Settings(ctx)
+	return err
+}

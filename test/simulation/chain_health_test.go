@@ -65,7 +65,7 @@ func (s *site) checkDelivered(g *disk, cc *contract, d *lifecycle.Deployment) {
 		s.violate("H2: %s has other keys than its contract", g)
 	}
 	for _, target := range g.table.Targets {
-		serving := d.Serving(target.Name, func(string) []any { return healthAPI{s}.Guests(d) })
+		serving := d.Serving(target.Name, func(string) []*contract { return healthAPI{s}.Guests(d) })
 		if confirmed(v1alpha1.ConditionConnectionsCurrent) && target.Endpoint != "" && (serving == nil || serving.Status.Endpoint != target.Endpoint) {
 			s.violate("H3: %s connects to %s, which does not serve %s", g, target.Endpoint, target.Name)
 		}

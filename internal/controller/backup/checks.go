@@ -6,14 +6,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
-	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // checkedGuests coordinates the calls that stop a guest's processes with the guest's checks.
 type checkedGuests struct {
 	Guests
-	locks *guestlock.Table
+	locks *guestlogin.Locks
 }
 
 // Open implements Guests.
@@ -27,7 +27,7 @@ func (g checkedGuests) Open(ctx context.Context, c *v1alpha1.ComputeContract) (G
 
 type checkedGuest struct {
 	Guest
-	locks *guestlock.Table
+	locks *guestlogin.Locks
 	uid   types.UID
 }
 

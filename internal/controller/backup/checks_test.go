@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
-	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 )
 
 type willingGuest struct{ Guest }
@@ -20,7 +20,7 @@ func (willingGuest) Backup(context.Context, transfer.Store, transfer.BackupOptio
 }
 
 func TestOnlyAFenceWaitsForTheChecks(t *testing.T) {
-	g := checkedGuest{Guest: willingGuest{}, locks: &guestlock.Table{}, uid: "a"}
+	g := checkedGuest{Guest: willingGuest{}, locks: &guestlogin.Locks{}, uid: "a"}
 	release, start := g.locks.HoldForChecks(g.uid), time.Now()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // A call that waits fails.

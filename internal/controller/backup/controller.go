@@ -17,7 +17,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
-	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -51,10 +50,10 @@ type Config struct {
 	WorkspaceMaxBytes int64
 	// Secrets is the source of the Secrets for data.prepare, and of those that describe other locations. It may be nil.
 	Secrets Secrets
-	// AllowPrivateGuests and AllowPrivateStorage allow loopback, link-local and private addresses.
-	AllowPrivateGuests, AllowPrivateStorage bool
-	// Locks must be the table that the check controller uses.
-	Locks *guestlock.Table
+	// AllowPrivateStorage allows loopback, link-local and private addresses.
+	AllowPrivateStorage bool
+	// Guests is the pool that the controllers share.
+	Guests *guestlogin.Guests
 	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
 }
@@ -92,10 +91,9 @@ func New(c Config) (*Controller, error) {
 		directory: c.Directory, s3Config: c.S3Config, quota: c.WorkspaceMaxBytes,
 		secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
 	}
-	login := guestlogin.Login{Contracts: api.contracts, Dialer: pdsnet.NewDialer(c.AllowPrivateGuests)}
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: api, Clock: clock.RealClock{}, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder, Secrets: c.Secrets,
-		Guests:  checkedGuests{SSHGuests(login.Dial), c.Locks},
+		Guests:  checkedGuests{SSHGuests(c.Guests.Dial), &c.Guests.Locks},
 		Storage: places, DirectoryLost: places.directoryLost, Manifest: api.manifest, Orphan: api.orphan,
 		DirectoryEmptied: func(ctx context.Context, workspace string) (bool, error) {
 			return places.directoryEmptied(ctx, workspace, api.informer.GetStore().List())

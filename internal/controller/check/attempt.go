@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -29,8 +30,7 @@ const (
 type Guest interface {
 	ExitCode(ctx context.Context, args []string) (int, error)
 	DialPort(ctx context.Context, port int) (net.Conn, error)
-	Done() <-chan struct{}
-	Close() error
+	guestlogin.Conn
 }
 
 // Attempt runs a check once, and returns nil if it passes. An error contains no text from the guest.
@@ -52,7 +52,7 @@ func Attempt(ctx context.Context, guest Guest, check *v1alpha1.Check) error {
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%w after %s", errTimeout, timeout)
-	case errors.Is(err, client.ErrUnreachable) || ended(guest):
+	case errors.Is(err, client.ErrUnreachable) || guestlogin.Ended(guest):
 		return errDisconnected
 	case errors.Is(err, client.ErrPortClosed):
 		return errRefused
@@ -163,15 +163,6 @@ func exchange(conn net.Conn, request *http.Request) *http.Response {
 		if response, err := http.ReadResponse(headers, request); err != nil || response.StatusCode >= http.StatusOK {
 			return response
 		}
-	}
-}
-
-func ended(guest Guest) bool {
-	select {
-	case <-guest.Done():
-		return true
-	default:
-		return false
 	}
 }
 

@@ -1,7 +1,7 @@
 // Package check runs the checks of ComputeContracts over SSH, and reports the conditions Healthy and
 // RoutesOpen. It writes nothing else, so a check cannot end a guest.
 //
-// A running guest has a monitor, with one connection and one goroutine for each check and each route's
+// A running guest has a monitor, with one goroutine for each check and each route's
 // port. The reconciler starts and stops monitors, and stores their results. A new monitor has no results,
 // so the stored conditions stay as they are until it has some.
 package check
@@ -15,9 +15,7 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
-	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -32,17 +30,15 @@ type Config struct {
 	Workspaces bool
 	// Informers are those of the process.
 	Informers *framework.Informers
-	// AllowPrivate allows guests at loopback, link-local and private addresses.
-	AllowPrivate bool
-	// Locks must be the table that the backup controller uses.
-	Locks *guestlock.Table
+	// Guests is the pool that the controllers share.
+	Guests *guestlogin.Guests
 }
 
 type key = framework.ContractKey
 
 // Controller runs the checks of a server's ComputeContracts.
 type Controller struct {
-	login      guestlogin.Login
+	clients    *framework.Clients
 	informers  *framework.Informers
 	informer   cache.SharedIndexInformer
 	runner     *framework.Runner[key]
@@ -56,11 +52,10 @@ func New(config Config) (*Controller, error) {
 		return nil, err
 	}
 	c := &Controller{
-		login:     guestlogin.Login{Contracts: clients, Dialer: pdsnet.NewDialer(config.AllowPrivate)},
-		informers: config.Informers, informer: config.Informers.ComputeContracts(),
+		clients: clients, informers: config.Informers, informer: config.Informers.ComputeContracts(),
 		runner: framework.NewRunner[key]("infra_check", 0, clock.RealClock{}),
 	}
-	c.reconciler = NewReconciler(c, monitorsWith(c.dial, config.Locks, c.runner.Queue.Add), clock.RealClock{})
+	c.reconciler = NewReconciler(c, monitorsWith(config.Guests, c.runner.Queue.Add), clock.RealClock{})
 	return c, nil
 }
 
@@ -99,13 +94,5 @@ func (c *Controller) Contract(k key) *v1alpha1.ComputeContract {
 
 // UpdateStatus implements Environment.
 func (c *Controller) UpdateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
-	return c.login.Contracts.UpdateContractStatus(ctx, cc, fieldManager)
-}
-
-func (c *Controller) dial(ctx context.Context, cc *v1alpha1.ComputeContract) (Guest, error) {
-	guest, err := c.login.Dial(ctx, cc)
-	if err != nil {
-		return nil, err
-	}
-	return guest, nil
+	return c.clients.UpdateContractStatus(ctx, cc, fieldManager)
 }

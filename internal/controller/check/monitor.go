@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -66,9 +65,9 @@ func (t *tally) count(check *v1alpha1.Check, err error) {
 
 // monitor runs the checks of one guest.
 type monitor struct {
-	plan       *plan
-	connection connection
-	locks      *guestlock.Table
+	plan   *plan
+	borrow func(context.Context) (Guest, func(), error)
+	locks  *guestlogin.Locks
 	// changed is called after a result has changed.
 	changed func()
 	stop    func()
@@ -77,17 +76,17 @@ type monitor struct {
 	checks, ports []Result
 }
 
-// monitorsWith returns Monitors that log in with dial.
-func monitorsWith(dial func(context.Context, *v1alpha1.ComputeContract) (Guest, error), locks *guestlock.Table, enqueue func(key)) Monitors {
+// monitorsWith returns Monitors that use the connections and the locks of a pool.
+func monitorsWith[C Guest](pool *guestlogin.Pool[C], enqueue func(key)) Monitors {
 	return func(ctx context.Context, c *v1alpha1.ComputeContract, startingSince time.Time) Monitor {
-		m := &monitor{plan: planFor(c), locks: locks, changed: func() { enqueue(key(cache.MetaObjectToName(c))) }}
-		m.connection.dial = func(ctx context.Context) (Guest, error) { return dial(ctx, c) }
+		m := &monitor{plan: planFor(c), locks: &pool.Locks, changed: func() { enqueue(key(cache.MetaObjectToName(c))) }}
+		m.borrow = func(ctx context.Context) (Guest, func(), error) { return pool.Borrow(ctx, c) }
 		m.start(ctx, startingSince)
 		return m
 	}
 }
 
-// Stop kills the running commands, logs out and releases the guest's lock.
+// Stop kills the running commands, and releases the guest's lock.
 func (m *monitor) Stop() { m.stop() }
 
 func (m *monitor) start(ctx context.Context, startingSince time.Time) {
@@ -97,7 +96,6 @@ func (m *monitor) start(ctx context.Context, startingSince time.Time) {
 	m.stop = func() {
 		cancel()
 		running.Wait()
-		m.connection.close()
 		release()
 	}
 	m.checks, m.ports = make([]Result, len(m.plan.checks)), make([]Result, len(m.plan.ports))
@@ -164,10 +162,13 @@ func (m *monitor) watchPort(ctx context.Context, i int) {
 }
 
 func (m *monitor) attempt(ctx context.Context, check *v1alpha1.Check) error {
-	guest, err := m.connection.open(ctx)
-	if err != nil {
-		return err
+	guest, release, err := m.borrow(ctx)
+	if errors.Is(err, guestlogin.ErrNoCertificate) {
+		return guestlogin.ErrNoCertificate
+	} else if err != nil {
+		return errDisconnected
 	}
+	defer release()
 	return Attempt(ctx, guest, check)
 }
 

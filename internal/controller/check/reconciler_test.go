@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -38,10 +39,10 @@ func TestServiceStartsFailsAndRecovers(t *testing.T) {
 		require.Equal(t, 1, w.logins)
 
 		w.stored.Spec.Checks = nil
-		w.pass(0)
+		w.pass(guestlogin.IdleTimeout)
 		require.Empty(t, w.stored.Status.Conditions)
 		require.Empty(t, w.stored.Status.ChecksDigest)
-		require.True(t, ended(w.session))
+		require.True(t, guestlogin.Ended(w.session))
 	})
 }
 
@@ -85,7 +86,7 @@ func TestOnlyALastingFailureToLogInCounts(t *testing.T) {
 		require.Zero(t, w.writes)
 		require.Contains(t, w.after(time.Minute, unhealthy).Message, "cannot log in")
 		w.unreachable = false
-		w.after(maxLoginDelay, healthy)
+		w.after(guestlogin.MaxLoginDelay, healthy)
 	})
 }
 
@@ -111,13 +112,13 @@ func TestChecksStartOverAfterAnInterruption(t *testing.T) {
 				w.after(0, healthy)
 				atOnce, cancel := context.WithCancel(t.Context())
 				cancel()
-				require.Error(t, w.locks.AwaitNoChecks(atOnce, w.stored.UID))
+				require.Error(t, w.pool.AwaitNoChecks(atOnce, w.stored.UID))
 				interrupt(w)
 				w.attempts = 0
 				w.after(time.Hour, pending)
 				require.Zero(t, w.attempts)
-				require.True(t, ended(w.session))
-				require.NoError(t, w.locks.AwaitNoChecks(atOnce, w.stored.UID))
+				require.True(t, guestlogin.Ended(w.session))
+				require.NoError(t, w.pool.AwaitNoChecks(atOnce, w.stored.UID))
 
 				w.stored.Spec.PowerState, w.stored.Status.Data, w.exitCode = "", nil, 1
 				meta.RemoveStatusCondition(&w.stored.Status.Conditions, v1alpha1.ConditionGuestStopped)
@@ -148,7 +149,7 @@ func TestBackupExcusesOnlyItsPause(t *testing.T) {
 		w.stored.Spec.Data = &v1alpha1.ContractData{}
 		w.stored.Spec.Checks[0].PeriodSeconds, w.stored.Spec.Checks[0].FailureThreshold = 1, 1
 		w.after(0, healthy)
-		end := w.locks.BeginBackup(w.stored.UID)
+		end := w.pool.BeginBackup(w.stored.UID)
 		for _, symptom := range []*bool{&w.hangs, &w.paused} {
 			w.writes, *symptom = 0, true
 			w.pass(w.stored.Spec.Data.MaxPause())

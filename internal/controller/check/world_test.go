@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -24,7 +23,7 @@ import (
 type world struct {
 	t          *testing.T
 	reconciler *Reconciler
-	locks      guestlock.Table
+	pool       guestlogin.Pool[Guest]
 	events     chan struct{}
 	stored     *v1alpha1.ComputeContract
 	writes     int
@@ -58,7 +57,9 @@ func (w *world) restart() {
 	if w.reconciler != nil {
 		w.reconciler.stop()
 	}
-	w.reconciler = NewReconciler(w, monitorsWith(w.dial, &w.locks, w.enqueue), clock.RealClock{})
+	w.pool.Close()
+	w.pool.Dial = w.dial
+	w.reconciler = NewReconciler(w, monitorsWith(&w.pool, w.enqueue), clock.RealClock{})
 }
 
 func (w *world) enqueue(key) {

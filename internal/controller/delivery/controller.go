@@ -1,21 +1,19 @@
-// Package delivery keeps the SSH keys, the Secret and the connections of running guests current.
+// Package delivery keeps the SSH keys, the Secret, the connections and the list of peers of running guests current.
 //
-// Each of the three is an item with its own condition on the ComputeContract, so that a failure of one does
-// not delay the others. The controller remembers only in memory what it has delivered. After a restart, it
-// asks each guest that has an item.
+// Each of the four is an item with its own condition on the ComputeContract, so that a failure of one does
+// not delay the others. Except for the list of peers, the controller remembers only in memory what it has
+// delivered. After a restart, it asks each guest that has an item.
 package delivery
 
 import (
 	"cmp"
 	"context"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
@@ -26,8 +24,6 @@ const (
 	fieldManager = "infra-delivery"
 	// workers is large, so that guests which do not answer rarely delay a revocation in another guest.
 	workers = 32
-	// indexOwner finds ComputeContracts by the UID of their deployment.
-	indexOwner = "owner"
 )
 
 // Secrets reads the Secrets of guests. Its errors contain no data.
@@ -43,8 +39,8 @@ type Config struct {
 	Informers *framework.Informers
 	// Workspaces makes the controller manage all workspaces.
 	Workspaces bool
-	// AllowPrivate allows guests at loopback, link-local and private addresses.
-	AllowPrivate bool
+	// Guests is the pool that the controllers share.
+	Guests *guestlogin.Guests
 	// Secrets is nil if the installation has none.
 	Secrets Secrets
 	// Bidders returns the installation's current bidders.
@@ -55,7 +51,9 @@ type key = framework.ContractKey
 
 // Controller delivers changes to the guests of a server's ComputeContracts.
 type Controller struct {
-	login                        guestlogin.Login
+	clients                      *framework.Clients
+	guests                       *guestlogin.Guests
+	activity                     *framework.Activity
 	informers                    *framework.Informers
 	infras, ephemeral, contracts cache.SharedIndexInformer
 	runner                       *framework.Runner[key]
@@ -70,18 +68,12 @@ func New(config Config) (*Controller, error) {
 	}
 	informers := config.Informers
 	c := &Controller{
-		login:     guestlogin.Login{Contracts: clients, Dialer: pdsnet.NewDialer(config.AllowPrivate)},
+		clients: clients, guests: config.Guests, activity: &framework.Activity{Clock: clock.RealClock{}},
 		informers: informers, infras: informers.Infras(), ephemeral: informers.EphemeralInfras(), contracts: informers.ComputeContracts(),
 		runner: framework.NewRunner[key]("infra_delivery", workers, clock.RealClock{}),
 	}
 	c.reconciler = NewReconciler(c, config.Secrets, config.Bidders, clock.RealClock{})
-	return c, c.contracts.AddIndexers(cache.Indexers{indexOwner: func(o any) ([]string, error) {
-		cc := o.(*v1alpha1.ComputeContract)
-		if owner := lifecycle.OwnerOf(cc); owner != nil {
-			return []string{cc.Namespace + "/" + string(owner.UID)}, nil
-		}
-		return nil, nil
-	}})
+	return c, nil
 }
 
 // Ready returns a channel that is closed when the caches have synced.
@@ -114,6 +106,7 @@ func (c *Controller) contractChanged(old, current any) {
 	if was != nil && is != nil && framework.OnlyProgressChanged(was, is) {
 		return
 	}
+	c.enqueuePeers(was, is)
 	cc := cmp.Or(is, was)
 	c.runner.Queue.Add(key(cache.MetaObjectToName(cc)))
 	if d := c.Deployment(cc); d != nil && len(d.Spec.Connections) > 0 {
@@ -122,8 +115,8 @@ func (c *Controller) contractChanged(old, current any) {
 }
 
 func (c *Controller) enqueueGuests(d *lifecycle.Deployment) {
-	for _, o := range c.Guests(d) {
-		c.runner.Queue.Add(key(cache.MetaObjectToName(o.(metav1.Object))))
+	for _, cc := range c.Guests(d) {
+		c.runner.Queue.Add(key(cache.MetaObjectToName(cc)))
 	}
 }
 
@@ -157,17 +150,16 @@ func (c *Controller) Deployment(cc *v1alpha1.ComputeContract) *lifecycle.Deploym
 }
 
 // Guests implements Environment.
-func (c *Controller) Guests(d *lifecycle.Deployment) []any {
-	found, _ := c.contracts.GetIndexer().ByIndex(indexOwner, d.Namespace+"/"+string(d.UID)) // the index exists
-	return found
+func (c *Controller) Guests(d *lifecycle.Deployment) []*v1alpha1.ComputeContract {
+	return framework.OwnedBy(c.contracts, d.Namespace, d.UID)
 }
 
 // UpdateStatus implements Environment.
 func (c *Controller) UpdateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) error {
-	return c.login.Contracts.UpdateContractStatus(ctx, cc, fieldManager)
+	return c.clients.UpdateContractStatus(ctx, cc, fieldManager)
 }
 
-// Dial implements Environment.
-func (c *Controller) Dial(ctx context.Context, cc *v1alpha1.ComputeContract) (Agent, error) {
-	return c.login.Dial(ctx, cc)
+// Borrow implements Environment.
+func (c *Controller) Borrow(ctx context.Context, cc *v1alpha1.ComputeContract) (_ Agent, release func(), _ error) {
+	return c.guests.Borrow(ctx, cc)
 }

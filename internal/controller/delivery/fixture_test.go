@@ -45,6 +45,7 @@ type machine struct {
 	dotKeys   bool
 	old, down bool
 	logins    int
+	peers     string
 }
 
 func newWorld(t *testing.T) *world {
@@ -52,6 +53,9 @@ func newWorld(t *testing.T) *world {
 	w.d = lifecycle.FromInfra(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "shop", UID: "shop"}})
 	w.d.Spec.Contracts = []v1alpha1.Contract{{Name: "web", SSHAuthorizedKeys: []string{"laptop"}}, {Name: "db"}}
 	w.web, w.db = w.add(0, "web", &w.d.Status.Requests), w.add(1, "db", &w.d.Status.Requests)
+	for _, m := range w.machines { // Without endpoints, the list is empty.
+		m.Status.Attempt.PeersDigest = peers{}.digest()
+	}
 	w.restart()
 	return w
 }
@@ -87,7 +91,7 @@ func (w *world) settle() {
 func (w *world) Contract(k key) *v1alpha1.ComputeContract                   { return w.machines[k.Name].ComputeContract }
 func (w *world) Deployment(*v1alpha1.ComputeContract) *lifecycle.Deployment { return w.d }
 
-func (w *world) Guests(*lifecycle.Deployment) (all []any) {
+func (w *world) Guests(*lifecycle.Deployment) (all []*v1alpha1.ComputeContract) {
 	for _, m := range w.machines {
 		all = append(all, m.ComputeContract)
 	}
@@ -99,12 +103,12 @@ func (w *world) UpdateStatus(_ context.Context, c *v1alpha1.ComputeContract) err
 	return nil
 }
 
-func (w *world) Dial(_ context.Context, c *v1alpha1.ComputeContract) (Agent, error) {
+func (w *world) Borrow(_ context.Context, c *v1alpha1.ComputeContract) (Agent, func(), error) {
 	m := w.machines[c.Name]
 	if m.logins++; m.down {
-		return nil, client.ErrUnreachable
+		return nil, nil, client.ErrUnreachable
 	}
-	return m, nil
+	return m, func() {}, nil
 }
 
 func (w *world) Secret(context.Context, string, v1alpha1.SecretReference) (map[string][]byte, error) {
@@ -121,7 +125,11 @@ func (w *world) Secret(context.Context, string, v1alpha1.SecretReference) (map[s
 func (m *machine) reason(condition string) string {
 	return compute.Reason(m.ComputeContract, condition)
 }
-func (m *machine) Close() error { return nil }
+
+func (m *machine) WritePeers(_ context.Context, list []byte) error {
+	m.peers = string(list)
+	return nil
+}
 
 func (m *machine) Settings(context.Context) (guest.Settings, error) {
 	s := guest.Settings{Keys: m.keys, SecretsDigest: guest.DigestSecrets(m.files), Failures: m.failures, SecretHook: m.hook, DotKeys: m.dotKeys}

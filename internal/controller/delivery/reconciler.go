@@ -34,9 +34,10 @@ type Environment interface {
 	Contract(k key) *v1alpha1.ComputeContract
 	Deployment(c *v1alpha1.ComputeContract) *lifecycle.Deployment
 	// Guests returns the deployment's ComputeContracts.
-	Guests(d *lifecycle.Deployment) []any
+	Guests(d *lifecycle.Deployment) []*v1alpha1.ComputeContract
 	UpdateStatus(ctx context.Context, c *v1alpha1.ComputeContract) error
-	Dial(ctx context.Context, c *v1alpha1.ComputeContract) (Agent, error)
+	// Borrow is guestlogin.Pool.Borrow.
+	Borrow(ctx context.Context, c *v1alpha1.ComputeContract) (_ Agent, release func(), _ error)
 }
 
 // An item is something that a guest should have. It is delivered again whenever its value changes.
@@ -62,6 +63,7 @@ var kinds = []struct{ condition, noun string }{
 	{v1alpha1.ConditionKeysCurrent, "SSH keys"},
 	{v1alpha1.ConditionConnectionsCurrent, "connections"},
 	{v1alpha1.ConditionSecretCurrent, "Secret"},
+	{v1alpha1.ConditionPeersCurrent, "list of peers"},
 }
 
 // Reconciler delivers the items of ComputeContracts. It may reconcile different keys concurrently.
@@ -112,11 +114,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, k key) (requeueAt time.Time,
 	}
 	conditions := r.announce(c, d, items)
 	if len(conditions) > len(c.Status.Conditions) {
-		return time.Time{}, r.save(ctx, c, conditions)
+		return time.Time{}, r.save(ctx, c, conditions, c.Status.Attempt.PeersDigest)
 	}
-	items[v1alpha1.ConditionSecretCurrent] = r.secretFor(ctx, m, c, d)
+	items[v1alpha1.ConditionSecretCurrent], items[v1alpha1.ConditionPeersCurrent] = r.secretFor(ctx, m, c, d), r.peersFor(m, c, d)
 
-	s := &session{dial: func(ctx context.Context) (Agent, error) { return r.Dial(ctx, c) }}
+	s := &session{borrow: func(ctx context.Context) (Agent, func(), error) { return r.Borrow(ctx, c) }}
 	defer s.close()
 	var due []time.Time
 	for _, kind := range kinds {
@@ -134,7 +136,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, k key) (requeueAt time.Time,
 	if due = slices.DeleteFunc(due, time.Time.IsZero); len(due) > 0 {
 		requeueAt = slices.MinFunc(due, time.Time.Compare)
 	}
-	return requeueAt, r.save(ctx, c, conditions)
+	digest := c.Status.Attempt.PeersDigest
+	if last := m.attempts[v1alpha1.ConditionPeersCurrent]; last.outcome == delivered {
+		digest = last.item.(peers).digest()
+	}
+	return requeueAt, r.save(ctx, c, conditions, digest)
 }
 
 func (r *Reconciler) memoryOf(k key, c *v1alpha1.ComputeContract) *memory {
@@ -207,18 +213,20 @@ func report(conditions *[]metav1.Condition, kind string, o outcome) {
 		status = metav1.ConditionUnknown
 	}
 	switch {
-	case kind == v1alpha1.ConditionSecretCurrent && status != metav1.ConditionFalse:
+	case (kind == v1alpha1.ConditionSecretCurrent || kind == v1alpha1.ConditionPeersCurrent) && status != metav1.ConditionFalse:
 		meta.RemoveStatusCondition(conditions, kind)
+	case kind == v1alpha1.ConditionPeersCurrent:
+		meta.SetStatusCondition(conditions, metav1.Condition{Type: kind, Status: status, Reason: v1alpha1.ReasonPeersNotDelivered, Message: o.message})
 	case o.reason != "":
 		meta.SetStatusCondition(conditions, metav1.Condition{Type: kind, Status: status, Reason: o.reason, Message: o.message})
 	}
 }
 
-func (r *Reconciler) save(ctx context.Context, c *v1alpha1.ComputeContract, conditions []metav1.Condition) error {
-	if slices.Equal(c.Status.Conditions, conditions) {
+func (r *Reconciler) save(ctx context.Context, c *v1alpha1.ComputeContract, conditions []metav1.Condition, peersDigest string) error {
+	if slices.Equal(c.Status.Conditions, conditions) && c.Status.Attempt.PeersDigest == peersDigest {
 		return nil
 	}
 	next := c.DeepCopy()
-	next.Status.Conditions = conditions
+	next.Status.Conditions, next.Status.Attempt.PeersDigest = conditions, peersDigest
 	return framework.IgnoreGone(r.UpdateStatus(ctx, next))
 }

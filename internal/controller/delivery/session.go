@@ -2,42 +2,43 @@ package delivery
 
 import (
 	"context"
-	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
-
-const loginTimeout = 20 * time.Second
 
 // Agent is a connection to a guest. Package guest/client documents its methods.
 type Agent interface {
 	Settings(ctx context.Context) (guest.Settings, error)
 	Update(ctx context.Context, u guest.Update) (guest.Settings, error)
-	Close() error
+	WritePeers(ctx context.Context, list []byte) error
 }
 
-// session is the login that the items of one reconcile share. It logs in at the first use.
+// session is the connection that the items of one reconcile share. It borrows one at the first use.
 type session struct {
-	dial  func(context.Context) (Agent, error)
-	agent Agent
-	err   error
+	borrow  func(context.Context) (Agent, func(), error)
+	agent   Agent
+	release func()
+	err     error
 }
 
-// settings must succeed before the agent is used.
-func (s *session) settings(ctx context.Context) (guest.Settings, error) {
-	if s.agent == nil && s.err == nil {
-		login, cancel := context.WithTimeout(ctx, loginTimeout)
-		defer cancel()
-		s.agent, s.err = s.dial(login)
+// open must succeed before the agent is used.
+func (s *session) open(ctx context.Context) error {
+	if s.release == nil && s.err == nil {
+		s.agent, s.release, s.err = s.borrow(ctx)
 	}
-	if s.err != nil {
-		return guest.Settings{}, s.err
+	return s.err
+}
+
+// settings calls open.
+func (s *session) settings(ctx context.Context) (guest.Settings, error) {
+	if err := s.open(ctx); err != nil {
+		return guest.Settings{}, err
 	}
 	return s.agent.Settings(ctx)
 }
 
 func (s *session) close() {
-	if s.agent != nil && s.err == nil {
-		_ = s.agent.Close() // every call has completed
+	if s.release != nil {
+		s.release()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -36,4 +37,33 @@ func (c *Clients) UpdateContractStatus(ctx context.Context, cc *v1alpha1.Compute
 	cc.ObjectMeta = WithoutNamespace(cc.ObjectMeta)
 	_, err = api.ComputeContracts().UpdateStatus(ctx, cc, metav1.UpdateOptions{FieldManager: fieldManager})
 	return err
+}
+
+// indexOwner finds ComputeContracts by their workspace and the UID of their controller.
+const indexOwner = "owner"
+
+func byOwner(o any) ([]string, error) {
+	c := o.(*v1alpha1.ComputeContract)
+	if owner := v1alpha1.ControllerOf(c); owner != nil {
+		return []string{c.Namespace + "/" + string(owner.UID)}, nil
+	}
+	return nil, nil
+}
+
+// OwnedBy returns the ComputeContracts of an owner. The informer is that of Informers.ComputeContracts.
+func OwnedBy(contracts cache.SharedIndexInformer, workspace string, owner types.UID) []*v1alpha1.ComputeContract {
+	found, _ := contracts.GetIndexer().ByIndex(indexOwner, workspace+"/"+string(owner)) // The index exists.
+	owned := make([]*v1alpha1.ComputeContract, len(found))
+	for i := range found {
+		owned[i] = found[i].(*v1alpha1.ComputeContract)
+	}
+	return owned
+}
+
+// Siblings returns the ComputeContracts that have the same owner as c, including the cached version of c.
+func Siblings(contracts cache.SharedIndexInformer, workspace string, c *v1alpha1.ComputeContract) []*v1alpha1.ComputeContract {
+	if owner := v1alpha1.ControllerOf(c); owner != nil {
+		return OwnedBy(contracts, workspace, owner.UID)
+	}
+	return nil
 }

@@ -95,7 +95,9 @@ func (i *Informers) EphemeralInfraCollections() *Informer {
 
 // ComputeContracts returns the informer of that kind.
 func (i *Informers) ComputeContracts() *Informer {
-	return i.informer(i.contracts, "computecontracts", &v1alpha1.ComputeContract{})
+	informer := i.informer(i.contracts, "computecontracts", &v1alpha1.ComputeContract{})
+	_ = informer.AddIndexers(cache.Indexers{indexOwner: byOwner}) // It fails after the first call.
+	return informer
 }
 
 // ComputeOffers returns the informer of that kind.

@@ -1,5 +1,5 @@
 // Package guestlogin logs in to the guest of a ComputeContract. Each login uses a new key, for which
-// the API server signs a short-lived certificate.
+// the API server signs a short-lived certificate. The controllers share their logins through a [Pool].
 package guestlogin
 
 import (

@@ -15,12 +15,13 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/controller/check"
 	"socialweb.computer/infra-apiserver/internal/controller/delivery"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
-	"socialweb.computer/infra-apiserver/internal/controller/guestlock"
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
 	"socialweb.computer/infra-apiserver/internal/controller/notifier"
@@ -99,6 +100,7 @@ type Manager struct {
 
 	controllers []controller
 	informers   *framework.Informers
+	guests      guestlogin.Guests
 	network     *market.Network
 	handles     *atproto.Handles
 	relay       *relay.Tunnel
@@ -132,21 +134,25 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 		m.network = c.Network.connect()
 	}
 	if c.Requester != nil {
+		contracts := cmp.Or(c.Contracts, c.Server)
+		clients, err := framework.NewClients(contracts, c.Workspaces)
+		if err != nil {
+			return nil, err
+		}
+		m.guests.Dial = guestlogin.Login{Contracts: clients, Dialer: pdsnet.NewDialer(c.Requester.AllowPrivate)}.Dial
 		m.Requester, err = requester.New(requester.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Workers: c.Workers, Recorder: c.Recorder,
-			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets, Informers: informers,
+			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets, Informers: informers, Guests: &m.guests,
 		})
 		add(m.Requester, err)
 		add(delivery.New(delivery.Config{
-			Contracts: cmp.Or(c.Contracts, c.Server), Informers: informers, Workspaces: c.Workspaces, AllowPrivate: c.Requester.AllowPrivate, Secrets: c.Secrets, Bidders: m.Requester.Bidders,
+			Contracts: contracts, Workspaces: c.Workspaces, Informers: informers, Guests: &m.guests, Secrets: c.Secrets, Bidders: m.Requester.Bidders,
 		}))
-		locks := &guestlock.Table{}
-		add(check.New(check.Config{Contracts: cmp.Or(c.Contracts, c.Server), Informers: informers, Workspaces: c.Workspaces, AllowPrivate: c.Requester.AllowPrivate, Locks: locks}))
+		add(check.New(check.Config{Contracts: contracts, Workspaces: c.Workspaces, Informers: informers, Guests: &m.guests}))
 		// The backup controller keeps its own number of workers, because each worker holds a transfer's buffers.
 		add(backup.New(backup.Config{
-			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets, Informers: informers,
-			Directory: c.Backups.Dir, S3Config: c.Backups.S3Config, WorkspaceMaxBytes: c.Backups.WorkspaceMaxBytes,
-			AllowPrivateStorage: c.Backups.AllowPrivate, AllowPrivateGuests: c.Requester.AllowPrivate, Locks: locks,
+			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets, Informers: informers, Guests: &m.guests,
+			Directory: c.Backups.Dir, S3Config: c.Backups.S3Config, WorkspaceMaxBytes: c.Backups.WorkspaceMaxBytes, AllowPrivateStorage: c.Backups.AllowPrivate,
 		}))
 	}
 	if b := c.Backups; c.KCP != nil && cmp.Or(b.Dir, b.S3Config) != "" && b.WorkspaceMaxBytes == 0 {
@@ -206,6 +212,7 @@ func (m *Manager) Ready() <-chan struct{} { return m.ready }
 
 // Run runs the controllers until ctx is canceled or one of them fails, and waits for all of them to stop.
 func (m *Manager) Run(ctx context.Context) error {
+	defer m.guests.Close()
 	if m.network != nil {
 		defer m.network.Wait()
 	}

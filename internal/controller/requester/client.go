@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
@@ -29,7 +31,6 @@ type apiClient struct {
 	contracts        *framework.Clients
 	repoInformer     cache.SharedIndexInformer
 	contractInformer cache.SharedIndexInformer
-	login            guestlogin.Login
 	written          *writeTracker
 	bindings         *bindingCache
 	// enqueue is called for a contract that another writer has changed.
@@ -191,7 +192,7 @@ func repoOf(ctx context.Context, client typed.SocialwebV1alpha1Interface, owner 
 
 // Authority implements API.
 func (c *apiClient) Authority(ctx context.Context, cc *v1alpha1.ComputeContract) (string, error) {
-	return c.login.Authority(ctx, cc)
+	return guestlogin.Login{Contracts: c.contracts}.Authority(ctx, cc)
 }
 
 // keepLog stores the guest's log with the contract, so that the log outlives the guest.
@@ -242,4 +243,11 @@ func (c *apiClient) SetOrphansCondition(ctx context.Context, workspace, repo str
 		}
 		return err
 	}))
+}
+
+// hasPeers implements Environment.HasPeers.
+func (c *apiClient) hasPeers(k Key, cc *v1alpha1.ComputeContract) bool {
+	return compute.IsPeer(cc) && slices.ContainsFunc(framework.Siblings(c.contractInformer, k.Workspace, cc), func(s *v1alpha1.ComputeContract) bool {
+		return compute.IsPeer(s) && s.Labels[v1alpha1.LabelContract] != cc.Labels[v1alpha1.LabelContract]
+	})
 }

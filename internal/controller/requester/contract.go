@@ -71,8 +71,9 @@ func (r *contractReconciler) advance(ctx context.Context, k Key, c *v1alpha1.Com
 			return time.Time{}, err
 		}
 		answer = nil // each response is reused only once
-		if next.Status == nil && (next.DeliverPeers || next.SyncGuest) {
-			if answer = r.callGuest(ctx, k, observed, next); ctx.Err() != nil {
+		if next.Status == nil && next.SyncGuest {
+			observed.Guest, observed.GuestErr = r.Guests.Sync(ctx, k, c)
+			if answer = observed.Guest; ctx.Err() != nil {
 				return time.Time{}, ctx.Err()
 			}
 			next = Decide(r.rules(), observed)
@@ -92,9 +93,6 @@ func (r *contractReconciler) advance(ctx context.Context, k Key, c *v1alpha1.Com
 		observed.InvalidReceipt = false // it does not apply to the next attempt
 		if err != nil {
 			return time.Time{}, err
-		}
-		if observed.PeersDelivered && c.Status.Attempt.PeersDigest != next.Status.Attempt.PeersDigest {
-			return time.Time{}, errDigestDropped
 		}
 		r.statusWritten(ctx, k, was, c, observed.Diverged != nil)
 		if startsRelease(was) {
@@ -133,28 +131,9 @@ func noticeOf(c *v1alpha1.ComputeContract) string {
 	return ""
 }
 
-// observePeers adds the guest's list of peers to s. It does no I/O. Once computed, the list is
-// reused for the rest of the reconcile, because any later change enqueues the contract again.
 func (r *contractReconciler) observePeers(k Key, s *Observed) {
-	s.PeersDelivered = false
-	if r.Peers != nil && (s.Peers == nil || !isPeer(s.Contract)) {
-		s.Peers = peerList(s.Contract, r.Peers.Siblings(k, s.Contract))
-	}
-}
-
-// callGuest calls the guest as the decision requires, and adds the results to s. It delivers the
-// list of peers first, so that the script in the user data can read the list. If it has read the
-// guest's status, it returns that status.
-func (r *contractReconciler) callGuest(ctx context.Context, k Key, s *Observed, next Decision) *guest.Status {
-	if next.DeliverPeers {
-		s.PeersErr = r.Peers.Deliver(ctx, s.Contract, s.Peers)
-		if s.PeersDelivered = s.PeersErr == nil; !s.PeersDelivered {
-			klog.FromContext(ctx).V(1).Info("Failed to deliver the list of peers", "err", s.PeersErr)
-		}
-	}
-	if !next.SyncGuest {
-		return nil
-	}
-	s.Guest, s.GuestErr = r.Guests.Sync(ctx, k, s.Contract)
-	return s.Guest
+	c := s.Contract
+	untried := c.Status.Phase == v1alpha1.ComputeRequesting && c.Status.Receipt != nil && c.Status.Attempt.PeersDigest == "" &&
+		compute.Reason(c, v1alpha1.ConditionPeersCurrent) == ""
+	s.AwaitsPeers = untried && r.HasPeers != nil && r.HasPeers(k, c)
 }

@@ -27,6 +27,8 @@ type Config struct {
 	Workspaces bool
 	// Rules defines the bidders, prices and addresses that the installation allows.
 	Rules Rules
+	// Guests is the pool that the controllers share.
+	Guests *guestlogin.Guests
 	// Network reads the bidders' records.
 	Network *market.Network
 	// Secrets is the source of the guests' Secrets. It may be nil.
@@ -50,7 +52,6 @@ type Controller struct {
 	followers  *market.Followers[Key]
 	vouches    *market.Vouches
 	prober     *prober
-	activity   *framework.Activity
 }
 
 // Key identifies a ComputeContract if Name is set, or an AtprotoRepo if Repo is set.
@@ -93,24 +94,18 @@ func New(c Config) (*Controller, error) {
 		}
 	}
 	RegisterMetrics()
-	ctrl := &Controller{api: api, activity: &framework.Activity{Clock: c.Clock}, runner: framework.NewRunner[Key]("infra_requester", c.Workers, c.Clock)}
+	ctrl := &Controller{api: api, runner: framework.NewRunner[Key]("infra_requester", c.Workers, c.Clock)}
 	if ctrl.informers, err = c.Informers.OrNew(c.Server, c.Contracts, c.Workspaces); err != nil {
 		return nil, err
 	}
 	api.repoInformer, api.contractInformer = ctrl.informers.AtprotoRepos(), ctrl.informers.ComputeContracts()
-	if err := api.contractInformer.AddIndexers(cache.Indexers{indexOwner: byOwner}); err != nil {
-		return nil, err
-	}
 	enqueue := func(k Key) { ctrl.runner.Queue.Add(k) }
 	api.enqueue = enqueue
 	ctrl.followers = market.NewFollowers(c.Network, enqueue)
 	ctrl.vouches = market.NewVouches(c.Network, ctrl.enqueueUnheld)
-	dialer := pdsnet.NewDialer(c.Rules.AllowPrivate)
-	ctrl.prober = newProber(c.Clock, dialer, enqueue)
-	api.login = guestlogin.Login{Contracts: api.contracts, Dialer: dialer}
-	guests := sshGuests{api, c.Secrets}
+	ctrl.prober = newProber(c.Clock, pdsnet.NewDialer(c.Rules.AllowPrivate), enqueue)
 	ctrl.reconciler = NewReconciler(&Environment{
-		API: api, Remote: c.Network, Guests: guests, Peers: guests, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
+		API: api, Remote: c.Network, Guests: sshGuests{api, c.Guests, c.Secrets}, HasPeers: api.hasPeers, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
 		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused, Vouches: ctrl.vouches.Of,
 		Poller: &market.Poller[Key]{}, Maintenance: ctrl.prober.maintenance, Failure: ctrl.prober.failure, AwakeSince: ctrl.runner.Awake.Since,
 	})
@@ -145,7 +140,6 @@ func (c *Controller) Run(ctx context.Context) error {
 		Watches: []framework.Watch{
 			{Informer: c.api.contractInformer, Handler: cache.ResourceEventHandlerFuncs{AddFunc: c.enqueueContract, UpdateFunc: c.contractChanged, DeleteFunc: c.contractDeleted}},
 			{Informer: c.api.contractInformer, Handler: c.prober.handler(ctx)},
-			{Informer: c.api.contractInformer, Handler: c.peersHandler()},
 			{Informer: c.api.repoInformer, Handler: cache.ResourceEventHandlerFuncs{
 				AddFunc: func(o any) { c.repoChanged(nil, o) }, UpdateFunc: c.repoChanged, DeleteFunc: c.accessChanged,
 			}},

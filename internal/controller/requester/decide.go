@@ -40,8 +40,6 @@ type Decision struct {
 	Status *v1alpha1.ComputeContractStatus
 	// SyncGuest asks the caller to deliver the guest's configuration and read its progress.
 	SyncGuest bool
-	// DeliverPeers asks the caller to write Observed.Peers to the guest.
-	DeliverPeers bool
 	// RequeueAt is the time of the next reconcile. Zero means no requeue.
 	RequeueAt time.Time
 }
@@ -79,7 +77,6 @@ func Decide(r *Rules, s *Observed) Decision {
 		d.held()
 	}
 	d.syncPower()
-	d.syncPeers()
 	d.confirmFailure()
 	return d.next()
 }
@@ -88,16 +85,15 @@ func Decide(r *Rules, s *Observed) Decision {
 type decider struct {
 	*Rules
 	*Observed
-	status       *v1alpha1.ComputeContractStatus
-	a            *v1alpha1.ContractAttempt // status.Attempt, which may be nil
-	syncGuest    bool
-	deliverPeers bool
-	requeueAt    time.Time
+	status    *v1alpha1.ComputeContractStatus
+	a         *v1alpha1.ContractAttempt // status.Attempt, which may be nil
+	syncGuest bool
+	requeueAt time.Time
 }
 
 // next returns the Decision. The Decision includes the status only if the status has changed.
 func (d *decider) next() Decision {
-	n := Decision{SyncGuest: d.syncGuest && !d.guestUnreachable() && !guestStopped(d.status), DeliverPeers: d.deliverPeers, RequeueAt: d.requeueAt}
+	n := Decision{SyncGuest: d.syncGuest && !d.guestUnreachable() && !guestStopped(d.status), RequeueAt: d.requeueAt}
 	if !sameStatus(d.status, &d.Contract.Status) {
 		n.Status = d.status
 	}

@@ -28,11 +28,3 @@ func TestPollsForBids(t *testing.T) {
 		})
 	}
 }
-
-func TestPeersDelayGrowsWithPendingSiblings(t *testing.T) {
-	pending := &v1alpha1.ComputeContract{}
-	held := &v1alpha1.ComputeContract{Status: v1alpha1.ComputeContractStatus{Receipt: &v1alpha1.ContractReceipt{}}}
-	failed := &v1alpha1.ComputeContract{Status: v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeFailed}}
-	require.Equal(t, 500*time.Millisecond, peersDelay([]*v1alpha1.ComputeContract{held, failed}))
-	require.Equal(t, 900*time.Millisecond, peersDelay([]*v1alpha1.ComputeContract{held, pending, pending}))
-}

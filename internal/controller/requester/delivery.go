@@ -88,7 +88,7 @@ func (d *decider) configure() {
 		d.recordGuestStatus()
 		return
 	}
-	d.syncGuest = true
+	d.syncGuest = !d.AwaitsPeers // The user data can read the list.
 	d.retryGuest()
 	switch {
 	case errors.Is(d.GuestErr, ErrNoSecret):

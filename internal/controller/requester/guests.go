@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -13,7 +14,7 @@ import (
 )
 
 const (
-	// guestTimeout limits the duration of one connection to a guest.
+	// guestTimeout limits the duration of one exchange with a guest.
 	guestTimeout = 20 * time.Second
 	// maxLog is the number of bytes that are kept from the end of a guest's log.
 	maxLog = 1_000_000
@@ -22,6 +23,7 @@ const (
 // sshGuests implements Guests over SSH.
 type sshGuests struct {
 	api     *apiClient
+	pool    *guestlogin.Guests
 	secrets Secrets
 }
 
@@ -29,11 +31,11 @@ type sshGuests struct {
 func (v sshGuests) Check(ctx context.Context, c *v1alpha1.ComputeContract) error {
 	ctx, cancel := context.WithTimeout(ctx, guestTimeout)
 	defer cancel()
-	g, err := v.api.login.Dial(ctx, c)
+	g, release, err := v.pool.Borrow(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = g.Close() }() // nothing was written
+	defer release()
 	if _, err := g.Status(ctx); err != nil {
 		return err
 	}
@@ -51,11 +53,11 @@ func (v sshGuests) Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract)
 			return nil, err
 		}
 	}
-	g, err := v.api.login.Dial(ctx, c)
+	g, release, err := v.pool.Borrow(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = g.Close() }() // every call has completed
+	defer release()
 	var status *guest.Status
 	if compute.Adopted(c) {
 		status, err = g.Status(ctx)

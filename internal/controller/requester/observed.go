@@ -82,11 +82,8 @@ type Observed struct {
 	// PowerSupported reports whether the winning bidder supports power requests. It is nil if that
 	// is unknown.
 	PowerSupported *bool
-	// Peers is the content of the guest's list of peers. It is nil if the guest needs none.
-	Peers []byte
-	// PeersDelivered is true if Peers was just written to the guest. PeersErr is set if that failed.
-	PeersDelivered bool
-	PeersErr       error
+	// AwaitsPeers is true if the guest has peers, and the delivery controller has not tried to give it their list.
+	AwaitsPeers bool
 	// PrivateBidders lists the bidders whose records cannot be read because their accounts are at
 	// private addresses.
 	PrivateBidders []string

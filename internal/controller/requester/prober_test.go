@@ -144,7 +144,4 @@ func TestHostNameOfAPrivateAddressIsNotDialed(t *testing.T) {
 	if _, err := c.prober.probe(t.Context(), endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
 		t.Errorf("probe: got %v, want ErrAddressRefused", err)
 	}
-	if _, err := c.reconciler.Guests.(sshGuests).api.login.Dialer.DialContext(t.Context(), "tcp", endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
-		t.Errorf("login: got %v, want ErrAddressRefused", err)
-	}
 }

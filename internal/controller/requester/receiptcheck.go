@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
-	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 )
@@ -20,7 +20,7 @@ const privateRemedy = "start the controller with --allow-private-guests (standal
 func checkAddress(name, address string, allowPrivate bool) string {
 	ip, err := netip.ParseAddr(address)
 	switch {
-	case ip.Zone() != "", err != nil && len(validation.IsDNS1123Subdomain(strings.ToLower(strings.TrimSuffix(address, ".")))) > 0:
+	case !compute.IsAddress(address):
 		return fmt.Sprintf("%s is at %q, which is neither an IP address nor a host name", name, address)
 	case err == nil && !allowPrivate && !publicaddr.Is(ip):
 		return fmt.Sprintf("%s is at %s, which isn't a public address: %s", name, ip, privateRemedy)

@@ -87,8 +87,8 @@ type Environment struct {
 	Failure func(Key, *v1alpha1.ComputeContract) *Failure
 	// AwakeSince returns when the requester started or its machine last woke up.
 	AwakeSince func() time.Time
-	// Peers maintains the guests' lists of peers.
-	Peers Peers
+	// HasPeers reports whether other contracts of the same deployment have guests.
+	HasPeers func(Key, *v1alpha1.ComputeContract) bool
 	// AddressRefused reports whether an account is unreadable because it is at a private address.
 	AddressRefused func(did string) bool
 	// Vouches returns the accounts for which the given account has vouched. It is required if Rules

@@ -94,12 +94,17 @@ func (c *Client) call(ctx context.Context, command string, in []byte, w io.Write
 	result := make(chan error, 1)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	c.calls.Go(func() { result <- c.run(ctx, cancel, command, in, out) })
+	done := make(chan struct{})
+	c.calls.Go(func() {
+		defer close(done)
+		result <- c.run(ctx, cancel, command, in, out)
+	})
 	select {
 	case err := <-result:
 		return err
 	case <-ctx.Done():
 		out.detach()
+		c.calls.Go(func() { c.closeUnless(done) })
 		return context.Cause(ctx)
 	}
 }

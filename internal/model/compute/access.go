@@ -3,7 +3,11 @@ package compute
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"net/netip"
 	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -39,4 +43,17 @@ func AwaitsConnections(c *v1alpha1.ComputeContract) bool {
 		return false
 	}
 	return RequestedWithConnections(c)
+}
+
+// IsPeer reports whether a ComputeContract belongs to a deployment and has a guest that is still wanted.
+func IsPeer(c *v1alpha1.ComputeContract) bool {
+	return HasGuest(c) && !ReleaseRequested(c) && c.Labels[v1alpha1.LabelContract] != ""
+}
+
+// IsAddress reports whether the address of an endpoint is an IP address or a host name.
+func IsAddress(address string) bool {
+	if ip, err := netip.ParseAddr(address); err == nil {
+		return ip.Zone() == ""
+	}
+	return len(validation.IsDNS1123Subdomain(strings.ToLower(strings.TrimSuffix(address, ".")))) == 0
 }
