@@ -1,4 +1,4 @@
-// Command refdocs generates the field and flag references.
+// Command refdocs generates the references of fields, flags and conditions.
 //
 //	refdocs PROGRAM_DIR OUTPUT_DIR
 package main
@@ -34,7 +34,7 @@ func run(ctx context.Context, programs, output string) error {
 	write := func(name, text string) error {
 		return os.WriteFile(filepath.Join(output, name), []byte(header+text), 0o644) //nolint:gosec // public documentation
 	}
-	return errors.Join(write("flags.md", flags), write("fields.md", fieldReference()))
+	return errors.Join(write("flags.md", flags), write("fields.md", fieldReference()), write("conditions.md", conditionReference()))
 }
 
 var markup = strings.NewReplacer("<", "&lt;", "*", `\*`, "](", `]\(`)

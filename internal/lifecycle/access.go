@@ -3,8 +3,6 @@ package lifecycle
 import (
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -74,22 +72,4 @@ func upToDateExceptKeys(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.Comput
 	original := *c
 	original.SSHAuthorizedKeys = cc.Spec.SSHAuthorizedKeys
 	return upToDate(d, &original, cc) || compute.AdoptedWithOtherKeys(*comparedSpec(d, c, cc), cc)
-}
-
-// failedConnection returns the condition of a guest that reports a broken connection, or nil.
-func (r result) failedConnection() *metav1.Condition {
-	if c := r.condition(v1alpha1.ConditionConnectionsCurrent, metav1.ConditionFalse); c != nil && c.Reason == v1alpha1.ReasonConnectionFailed {
-		return c
-	}
-	return nil
-}
-
-// undelivered returns the condition of a guest that has not confirmed a change of its keys or connections, or nil.
-func (r result) undelivered() *metav1.Condition {
-	for _, kind := range []string{v1alpha1.ConditionKeysCurrent, v1alpha1.ConditionConnectionsCurrent} {
-		if c := r.condition(kind, metav1.ConditionFalse); c != nil && c.Reason == v1alpha1.ReasonNotDelivered {
-			return c
-		}
-	}
-	return nil
 }

@@ -158,30 +158,18 @@ func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInf
 		return false, "Expired", messageExpired
 	}
 	other := namesOf(results, func(r result) bool { return !o.asAsked(m, r) })
-	unreachable := explained(results, result.unreachable, func(r result) string { return r.current.Status.Endpoint })
-	powerReason, powerMessage := describeProblems(results, result.powerProblem)
-	bootReason, bootMessage := notBooted.describe(results)
+	faulty, faults := unready(results)
 	unavailable := worst(results, result.dataUnavailable)
-	disconnected := worst(results, result.failedConnection)
-	unmet := worst(results, func(r result) *metav1.Condition { return r.unmetChecks })
 	switch {
 	case o.onHold():
 		return false, v1alpha1.ConditionOnHold, "the store and the repository disagree: see condition OnHold"
 	case other != "":
 		reason, message = o.notAsAsked(m, results)
 		return false, reason, message
-	case len(unreachable) > 0:
-		return false, v1alpha1.ReasonGuestUnreachable, "these guests do not answer SSH: " + joinNames(unreachable)
-	case bootReason != "":
-		return false, bootReason, "these guests have not finished booting: " + bootMessage
+	case faulty != nil && (faulty.Down || unavailable == nil):
+		return false, faulty.KnownReason(), faults
 	case unavailable != nil:
 		return false, unavailable.Reason, "these guests do not serve their data: " + unavailable.Message
-	case powerReason != "":
-		return false, powerReason, "these guests are not in the requested power state: " + powerMessage
-	case disconnected != nil:
-		return false, disconnected.Reason, "these guests cannot use their connections: " + disconnected.Message
-	case unmet != nil:
-		return false, unmet.Reason, "these guests do not pass their checks: " + unmet.Message
 	case meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
 		return false, "RecordInvalid", "the deployment uses the last valid version of its record: see condition RecordValid"
 	}

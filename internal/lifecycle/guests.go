@@ -62,11 +62,9 @@ type mirror struct {
 	reasons []string
 }
 
-var notBooted = mirror{v1alpha1.ConditionGuestBooted, metav1.ConditionFalse, []string{v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode}}
-
 var mirrored = []mirror{
 	{v1alpha1.ConditionGuestReachable, metav1.ConditionFalse, []string{v1alpha1.ReasonGuestUnreachable}},
-	notBooted,
+	{v1alpha1.ConditionGuestBooted, metav1.ConditionFalse, []string{v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode}},
 	{v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, []string{v1alpha1.ReasonRepoUnavailable, v1alpha1.ReasonRepoRateLimited, v1alpha1.ReasonRepoNotWritable}},
 	{v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse, []string{v1alpha1.ReasonReceiptChanged}},
 	{v1alpha1.ConditionEnding, metav1.ConditionTrue, []string{v1alpha1.ReasonNotice}},

@@ -134,24 +134,9 @@ func progressOf(cc *v1alpha1.ComputeContract) string {
 // guestHealth returns the health of a contract whose ComputeContract is in the phase Held and
 // matches the spec.
 func (o *Observed) guestHealth(r result) health.Verdict {
-	powerReason, _ := describeProblems([]result{r}, result.powerProblem)
-	bootReason, _ := notBooted.describe([]result{r})
-	delivery := cmp.Or(r.failedConnection(), r.undelivered())
-	switch {
-	case r.configured == metav1.ConditionFalse:
-		return health.Stalled(v1alpha1.ReasonUserDataFailed, "the user data was not applied: "+r.missing)
-	case powerReason == v1alpha1.ReasonPowerUnsupported || powerReason == v1alpha1.ReasonSuspended || powerReason == v1alpha1.ReasonPoweredOff:
-		return health.Stalled(powerReason, r.powerProblem().Message)
-	case powerReason != "":
-		return health.Reconciling(powerReason, r.powerProblem().Message)
-	case r.unreachable():
-		return health.Reconciling(v1alpha1.ReasonGuestUnreachable, "the guest does not answer SSH")
-	case bootReason != "":
-		return health.Stalled(bootReason, r.condition(notBooted.kind, notBooted.status).Message)
-	case delivery != nil:
-		return health.Reconciling(delivery.Reason, delivery.Message)
-	case r.unmetChecks != nil:
-		return health.Reconciling(r.unmetChecks.Reason, r.unmetChecks.Message)
+	switch f := r.judge().Health; {
+	case f != nil:
+		return f.Verdict()
 	case o.userDataDeadline(r).After(o.Now):
 		return health.Reconciling(v1alpha1.ReasonUserDataRuns, "the user data is running")
 	}

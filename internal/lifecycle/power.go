@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -61,48 +62,16 @@ func powerCondition(c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) *metav1.
 	return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonPowerPending, Message: "waiting for the requester" + requesterRemedy}
 }
 
-// powerProblem returns why the contract's guest is not in the requested power state, or nil.
-func (r result) powerProblem() *metav1.Condition {
-	if r.power != nil && r.power.Status != metav1.ConditionTrue {
-		return r.power
-	}
-	if c := r.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil && r.current.Spec.PowerState != v1alpha1.PowerStopped {
-		return c
-	}
-	return nil
-}
-
-var powerReasons = []string{
-	v1alpha1.ReasonPowerPending, v1alpha1.ReasonPowerUnsupported, v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonBackingUp,
-	v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended,
-}
-
-// describeProblems returns a reason and a message for the contracts that have a problem. The reason
-// is taken from the first such contract, and the message lists all of them. The reason is empty if
-// no contract has a problem.
-func describeProblems(results []result, problem func(result) *metav1.Condition) (reason, message string) {
-	affected := func(r result) bool { return problem(r) != nil }
-	first := slices.IndexFunc(results, affected)
-	if first < 0 {
-		return "", ""
-	}
-	if reason = problem(results[first]).Reason; !slices.Contains(powerReasons, reason) {
-		reason = v1alpha1.ReasonPowerPending // another fulfiller may use any reason
-	}
-	return reason, joinNames(explained(results, affected, func(r result) string { return problem(r).Message }))
-}
-
 // setPowerApplied sets the deployment's PowerApplied condition, or removes it if no contract uses power requests.
 func setPowerApplied(out *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result) {
-	reason, message := describeProblems(results, func(r result) *metav1.Condition {
-		if r.power == nil || r.power.Status == metav1.ConditionTrue {
-			return nil
+	pending := func(r result) bool { return r.power != nil && r.power.Status != metav1.ConditionTrue }
+	switch first := slices.IndexFunc(results, pending); {
+	case first >= 0:
+		reason := results[first].power.Reason
+		if !slices.Contains(fault.PowerReasons, reason) {
+			reason = v1alpha1.ReasonPowerPending // another fulfiller may use any reason
 		}
-		return r.power
-	})
-	switch {
-	case reason != "":
-		set(v1alpha1.ConditionPowerApplied, false, reason, message)
+		set(v1alpha1.ConditionPowerApplied, false, reason, joinNames(explained(results, pending, func(r result) string { return r.power.Message })))
 	case slices.ContainsFunc(results, func(r result) bool { return r.power != nil }):
 		set(v1alpha1.ConditionPowerApplied, true, v1alpha1.ReasonPowerApplied, "")
 	default:
@@ -112,7 +81,7 @@ func setPowerApplied(out *[]metav1.Condition, set func(kind string, is bool, rea
 
 // stopReason returns status.guests[].stopReason.
 func (r result) stopReason() string {
-	if c := r.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil && slices.Contains(powerReasons, c.Reason) {
+	if c := r.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil && slices.Contains(fault.PowerReasons, c.Reason) {
 		return c.Reason
 	}
 	return ""

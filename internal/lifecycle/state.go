@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -166,44 +167,34 @@ func (r result) movingState() v1alpha1.GuestStatus {
 // first, because the user must act before the announced time. Only a move in progress precedes it.
 func (r result) deployedState() v1alpha1.GuestStatus {
 	cc := r.current
-	stop := compute.Condition(cc, v1alpha1.ConditionGuestStopped, metav1.ConditionTrue)
+	faulty := r.judge().State
 	switch notice := compute.Notice(cc); {
 	case r.move != nil && inEffect(r.replacementEntry):
 		return r.movingState()
-	case notice != nil && stop != nil:
+	case notice != nil && compute.Stopped(cc):
 		return inState(v1alpha1.GuestEnding, notice.Reason, "the guest is stopped, and "+notice.Message)
 	case notice != nil && r.move != nil:
 		return inState(v1alpha1.GuestEnding, notice.Reason, notice.Message+"; "+r.move.message)
 	case notice != nil:
 		return because(v1alpha1.GuestEnding, notice)
-	case stop != nil && stop.Reason == v1alpha1.ReasonSuspended:
-		return because(v1alpha1.GuestSuspended, stop)
-	case stop != nil:
-		return because(v1alpha1.GuestStopped, stop)
-	case compute.Unreachable(cc):
-		return because(v1alpha1.GuestUnreachable, r.condition(v1alpha1.ConditionGuestReachable, metav1.ConditionFalse))
-	case compute.BootFailed(cc):
-		return because(v1alpha1.GuestBootFailed, r.condition(v1alpha1.ConditionGuestBooted, metav1.ConditionFalse))
+	case faulty != nil && faulty.Down:
+		return because(faulty.State, faulty.Found)
 	}
-	return r.serviceState()
+	return r.serviceState(faulty)
 }
 
-// serviceState returns the state of a guest that accepts logins.
-func (r result) serviceState() v1alpha1.GuestStatus {
+// serviceState returns the state of a guest that accepts logins. The finding may be nil.
+func (r result) serviceState(faulty *fault.Finding) v1alpha1.GuestStatus {
 	cc := r.current
-	switch power := r.powerProblem(); {
-	case cc.Spec.PowerState == v1alpha1.PowerStopped && power != nil && power.Reason != v1alpha1.ReasonPowerUnsupported:
+	switch power := r.power; {
+	case cc.Spec.PowerState == v1alpha1.PowerStopped && power != nil && power.Status != metav1.ConditionTrue && power.Reason != v1alpha1.ReasonPowerUnsupported:
 		return because(v1alpha1.GuestStopping, power)
 	case r.move != nil:
 		return r.movingState()
 	case compute.Role(cc) == v1alpha1.DataFenced || compute.MayBeFenced(cc):
 		return inState(v1alpha1.GuestMoving, v1alpha1.ReasonFenced, "the guest's processes are stopped for a move")
-	case r.configured == metav1.ConditionFalse:
-		return because(v1alpha1.GuestUserDataFailed, r.condition(v1alpha1.ConditionConfigured, metav1.ConditionFalse))
-	case r.unmetChecks != nil && r.unmetChecks.Status == metav1.ConditionFalse:
-		return because(v1alpha1.GuestUnhealthy, r.unmetChecks)
-	case r.unmetChecks != nil:
-		return because(v1alpha1.GuestStarting, r.unmetChecks)
+	case faulty != nil:
+		return because(faulty.State, faulty.Found)
 	case r.replacementFailure != "":
 		return inState(v1alpha1.GuestChanged, v1alpha1.ReasonReplacementFailed, "the new guest failed, so the old guest is kept: "+r.replacementFailure)
 	case r.replaced:

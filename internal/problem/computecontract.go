@@ -37,8 +37,8 @@ func (s Subject) ofContract(cc *v1alpha1.ComputeContract, now time.Time) []Probl
 
 // pendingUpdates returns the changes that have not reached a guest, with one problem for each reason.
 func (s Subject) pendingUpdates(conditions []metav1.Condition, now time.Time) (problems []Problem) {
-	for _, kind := range []string{v1alpha1.ConditionKeysCurrent, v1alpha1.ConditionConnectionsCurrent, v1alpha1.ConditionSecretCurrent} {
-		p := s.firstMatch(updateRules(kind), conditions, now)
+	for _, rules := range updateRules {
+		p := s.firstMatch(rules, conditions, now)
 		if p != nil && !slices.ContainsFunc(problems, func(other Problem) bool { return other.Reason == p.Reason }) {
 			problems = append(problems, *p)
 		}

@@ -11,18 +11,15 @@ import (
 	"strings"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // Severity tells how urgent a problem is.
-type Severity string
+type Severity = fault.Severity
 
-const (
-	// Critical means that a service is down, or that data is lost or about to be lost.
-	Critical Severity = "critical"
-	// Warning means that the services still work.
-	Warning Severity = "warning"
-)
+// These are the severities.
+const Critical, Warning = fault.Critical, fault.Warning
 
 // Reasons that no condition has.
 const (

@@ -1,22 +1,19 @@
 package problem
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/health"
-	"socialweb.computer/infra-apiserver/internal/model/newaddress"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 const (
-	// patience is how long a step that normally takes seconds may last.
-	patience = 5 * time.Minute
+	patience = fault.Patience
 	// releasePatience exceeds the requester's own timeouts for a final backup and a confirmation.
 	releasePatience = 25 * time.Minute
 	// installPatience is how long user data may delay a service.
@@ -40,51 +37,24 @@ type rule struct {
 
 const isTrue, isFalse, isUnknown = metav1.ConditionTrue, metav1.ConditionFalse, metav1.ConditionUnknown
 
+// guestRules returns a group of the rules for a ComputeContract.
+func guestRules(group fault.Group) (rules []rule) {
+	for i := range fault.Rules {
+		if r := &fault.Rules[i]; r.Group == group {
+			rules = append(rules, rule{r.Condition, r.Status, r.Reason, r.Except, r.After, r.Severity, r.Remedy, r.Command})
+		}
+	}
+	return rules
+}
+
 // In each group of rules, the first match hides the later ones, which are usually its consequences.
 var (
-	offlineRules = []rule{
-		{condition: v1alpha1.ConditionGuestStopped, status: isTrue, reason: v1alpha1.ReasonSuspended, severity: Critical,
-			remedy: "Ask the host to resume the guest"},
-		{condition: v1alpha1.ConditionGuestStopped, status: isTrue, harmless: []string{v1alpha1.ReasonStopped}, severity: Critical,
-			remedy: "Start the guest", command: "start NAME"},
-		{condition: v1alpha1.ConditionReceiptCurrent, reason: newaddress.ReasonChanged, severity: Critical,
-			remedy: "Accept the new address", command: "accept-address NAME"},
-		{condition: v1alpha1.ConditionReceiptCurrent, reason: newaddress.ReasonRefused, severity: Critical,
-			remedy: "Ask the host to correct the address, and then accept it", command: "accept-address NAME"},
-		{condition: v1alpha1.ConditionGuestReachable, status: isFalse, severity: Critical,
-			remedy: "Ask the host whether its machine is online. If it is, restart the guest", command: "restart NAME"},
+	offlineRules, serviceRules = guestRules(fault.Offline), guestRules(fault.Service)
+	dataRules, contractRules   = guestRules(fault.Data), guestRules(fault.Contract)
+	updateRules                = [][]rule{
+		guestRules(v1alpha1.ConditionKeysCurrent), guestRules(v1alpha1.ConditionConnectionsCurrent), guestRules(v1alpha1.ConditionSecretCurrent),
 	}
-	serviceRules = []rule{
-		{condition: v1alpha1.ConditionGuestBooted, status: isFalse, severity: Critical, remedy: "Log in and repair the guest", command: "ssh NAME"},
-		{condition: v1alpha1.ConditionConfigured, status: isFalse, reason: v1alpha1.ReasonSecretMissing, severity: Critical,
-			remedy: "Create the Secret, and allow the controller to read it"},
-		{condition: v1alpha1.ConditionConfigured, status: isFalse, severity: Critical,
-			remedy: "Read the log, and then request a new guest with corrected user data", command: "logs NAME"},
-		{condition: v1alpha1.ConditionConfigured, status: isUnknown, harmless: []string{v1alpha1.ReasonUserDataRuns}, after: patience, severity: Critical,
-			remedy: "Log in to find the cause", command: "ssh NAME"},
-		{condition: v1alpha1.ConditionHealthy, status: isFalse, severity: Critical, remedy: "Log in and repair the service", command: "ssh NAME"},
-		{condition: v1alpha1.ConditionRoutesOpen, status: isFalse, severity: Critical,
-			remedy: "Correct the route's port, or log in and start the service", command: "ssh NAME"},
-		{condition: v1alpha1.ConditionPortsReturned, status: isFalse, reason: v1alpha1.ReasonPortsMissing, after: time.Minute, severity: Critical,
-			remedy: "Log in and start the service, and make the user data start it too", command: "ssh NAME"},
-	}
-	dataRules = []rule{
-		{condition: v1alpha1.ConditionRestored, status: isFalse, reason: v1alpha1.ReasonPrepareFailed, severity: Critical,
-			remedy: "Read the log, and then request a new guest with a corrected data.prepare", command: "logs NAME"},
-		{condition: v1alpha1.ConditionRestored, status: isFalse, harmless: harmlessDataReasons, severity: Critical,
-			remedy: "Remove the cause, and the restore is retried. List the backups", command: "backups NAME"},
-		{condition: v1alpha1.ConditionBackedUp, harmless: harmlessDataReasons, severity: Warning,
-			remedy: "Remove the cause, and take a backup", command: "backup NAME"},
-	}
-	contractRules = []rule{
-		{condition: v1alpha1.ConditionRecordsWritable, status: isFalse, severity: Warning, remedy: "Check the account's login, PDS and rate limit"},
-		{condition: v1alpha1.ConditionPowerApplied, status: isFalse, reason: v1alpha1.ReasonPowerUnsupported, severity: Warning, remedy: "Ask the host to upgrade"},
-		{condition: v1alpha1.ConditionPowerApplied, status: isFalse, harmless: []string{v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonSuspended, v1alpha1.ReasonBackingUp}, after: patience,
-			severity: Critical, remedy: "Ask the host why the guest does not start or stop"},
-		{condition: v1alpha1.ConditionReceiptCurrent, status: isFalse, severity: Warning, remedy: "Ask the host why the guest's address or host key has changed"},
-		{condition: v1alpha1.ConditionPeersCurrent, status: isFalse, after: patience, severity: Warning,
-			remedy: "Log in, and check that /etc/infra is writable", command: "ssh NAME"},
-	}
+
 	deploymentRules = []rule{
 		{condition: v1alpha1.ConditionOnHold, status: isTrue, reason: v1alpha1.ReasonUnknownGuest, severity: Critical,
 			remedy: "Adopt or release the account's unmanaged guests", command: "orphans"},
@@ -124,45 +94,15 @@ var (
 	pingRules   = []rule{{condition: ConditionPingFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}
 )
 
-// updateRules returns the rules for one condition of the delivery controller.
-func updateRules(condition string) []rule {
-	return []rule{
-		{condition: condition, reason: v1alpha1.ReasonNotApproved, severity: Warning,
-			remedy: "Review the contract and its hosts, and approve it", command: "agree NAME"},
-		{condition: condition, reason: v1alpha1.ReasonAgentTooOld, severity: Critical, remedy: "Ask the host to upgrade, and then restart the guest", command: "restart NAME"},
-		{condition: condition, reason: v1alpha1.ReasonSecretMissing, severity: Warning, remedy: "Create the Secret, and allow the controller to read it"},
-		{condition: condition, reason: v1alpha1.ReasonConnectionFailed, severity: Critical, remedy: "Remove the cause, and the guest tries again"},
-		{condition: condition, reason: v1alpha1.ReasonSecretHookFailed, severity: Critical,
-			remedy: "Log in, and run the hook to see its output. It is retried until it succeeds", command: "ssh NAME"},
-		{condition: condition, status: isFalse, after: time.Minute, severity: Critical,
-			remedy: "Check that the guest answers and has free disk space", command: "ssh NAME"},
-	}
-}
-
 const deliveryRemedy = "Check the URL and its receiver. The delivery is retried within five minutes"
 
 const loginRemedy = "Log in again with `infra-apiserver standalone login`, or in a cluster, correct the account's Secret in the credentials namespace or run `kubectl infra login`"
 
-// harmlessDataReasons includes FinalBackupFailed, because status.losses covers it.
-var harmlessDataReasons = []string{
-	v1alpha1.ReasonBackedUp, v1alpha1.ReasonNoBackupYet, v1alpha1.ReasonRestoring,
-	v1alpha1.ReasonStandby, v1alpha1.ReasonFenced, v1alpha1.ReasonStopped, v1alpha1.ReasonFinalBackupFailed,
-}
-
-func (r *rule) matches(c *metav1.Condition, now time.Time) bool {
-	switch {
-	case c == nil || slices.Contains(r.harmless, c.Reason):
-		return false
-	case cmp.Or(r.status, c.Status) != c.Status || cmp.Or(r.reason, c.Reason) != c.Reason:
-		return false
-	}
-	return r.after == 0 || now.Sub(c.LastTransitionTime.Time) >= r.after
-}
-
 // firstMatch returns the problem of the first matching rule, or nil.
 func (s Subject) firstMatch(rules []rule, conditions []metav1.Condition, now time.Time) *Problem {
 	for _, r := range rules {
-		if c := meta.FindStatusCondition(conditions, r.condition); r.matches(c, now) {
+		when := fault.When{Condition: r.condition, Status: r.status, Reason: r.reason, Except: r.harmless}
+		if c := when.Find(conditions); c != nil && (r.after == 0 || now.Sub(c.LastTransitionTime.Time) >= r.after) {
 			return &Problem{
 				Subject: s, Reason: c.Reason, Severity: r.severity, Message: c.Message, Since: c.LastTransitionTime.Time,
 				Remedy: r.remedy, Command: s.command(r.command),

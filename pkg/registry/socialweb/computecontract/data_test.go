@@ -28,5 +28,5 @@ func TestHealthExplainsAPendingRestore(t *testing.T) {
 	c.Status.Phase = socialweb.ComputeRequesting
 	c.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionRestored, Status: metav1.ConditionFalse, Message: "raise resources.storage"}}
 	completeReady(c, clock.RealClock{})
-	require.Equal(t, "raise resources.storage", healthOf(c).Message)
+	require.Equal(t, "raise resources.storage", healthOf(c, nil).Message)
 }

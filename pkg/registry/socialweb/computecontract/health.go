@@ -7,23 +7,22 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// healthOf returns the health of a contract whose Ready condition is up to date.
-func healthOf(c *socialweb.ComputeContract) health.Verdict {
+// healthOf returns the health of a contract whose Ready condition is up to date. The finding may be nil.
+func healthOf(c *socialweb.ComputeContract, guest *fault.Finding) health.Verdict {
 	find := func(kind string, status metav1.ConditionStatus) *metav1.Condition {
 		if found := meta.FindStatusCondition(c.Status.Conditions, kind); found != nil && found.Status == status {
 			return found
 		}
 		return nil
 	}
-	v := health.FromReady(c.Status.Conditions, string(socialweb.ComputeFailed),
-		v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended)
+	v := health.FromReady(c.Status.Conditions, string(socialweb.ComputeFailed))
 	failed, running := find(v1alpha1.ConditionConfigured, metav1.ConditionFalse), find(v1alpha1.ConditionConfigured, metav1.ConditionUnknown)
-	power := find(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse)
 	restore := find(v1alpha1.ConditionRestored, metav1.ConditionFalse)
 	switch {
 	case c.Status.Phase.Finished():
@@ -33,13 +32,9 @@ func healthOf(c *socialweb.ComputeContract) health.Verdict {
 		}
 	case c.Spec.Release:
 		return health.Reconciling(string(socialweb.ComputeReleasing), "waiting for the guest to be released")
-	case failed != nil:
-		return health.Stalled(v1alpha1.ReasonUserDataFailed, "the user data was not applied: "+failed.Message)
-	case power != nil && (power.Reason == v1alpha1.ReasonPowerUnsupported || power.Reason == v1alpha1.ReasonSuspended):
-		return health.Stalled(power.Reason, power.Message)
-	case power != nil:
-		return health.Reconciling(power.Reason, power.Message)
-	case v.Type != "" || find(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue) != nil:
+	case guest != nil:
+		return guest.Verdict()
+	case find(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue) != nil:
 	case running != nil && !c.Status.UserDataKeepsRunning && !legacyKeepsRunning(running):
 		return health.Reconciling(running.Reason, running.Message)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
@@ -24,7 +25,7 @@ var columns = registry.Columns{
 			if c := contract(o); !c.Status.Phase.Finished() && (c.Spec.DataRole == socialweb.DataStandby || c.Spec.DataRole == socialweb.DataFenced) {
 				return string(c.Status.Phase) + " (" + strings.ToLower(string(c.Spec.DataRole)) + ")"
 			}
-			if unmet := unmetChecks(contract(o)); unmet != nil && unmet.Reason == v1alpha1.ReasonCheckFailed {
+			if checks := checksOf(contract(o)); checks != nil && checks.Status == metav1.ConditionFalse {
 				return string(socialweb.ComputeHeld) + " (unhealthy)"
 			}
 			return registry.OrNone(string(contract(o).Status.Phase))

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/model/fault"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+)
+
+const conditionsIntro = `# Conditions of a guest
+
+This table says what each condition of a ComputeContract means for a running guest. For each column, the first matching row that has a value applies.
+The exception is failed user data, which always decides the health, because only a new guest ends it.
+
+- *Ready* names the objects whose condition Ready becomes False. A stop that you have requested changes only the state.
+- *Health* is the condition, Reconciling or Stalled, for which Helm and Flux wait.
+- *State* is what ` + "`kubectl infra list`" + ` shows, unless the guest is being moved or its host has given notice.
+- *Problem* is what [` + "`kubectl infra status`" + `](../health.md) shows. It shows at most one problem of each group.
+
+| Condition | Written by | Ready | Health | State | Problem | Remedy |
+|---|---|---|---|---|---|---|
+`
+
+func conditionReference() string {
+	var page strings.Builder
+	page.WriteString(conditionsIntro)
+	for i := range fault.Rules {
+		r := &fault.Rules[i]
+		fmt.Fprintf(&page, "| %s |\n", strings.Join([]string{selection(&r.When), r.Owner, readiness(r), r.Health, string(r.State), problem(r), remedy(r)}, " | "))
+	}
+	return page.String()
+}
+
+func selection(w *fault.When) string {
+	text := strings.TrimSuffix(w.Condition+"="+string(w.Status), "=")
+	switch {
+	case w.Reason != "":
+		return text + ", reason " + w.Reason
+	case len(w.Except) > 0:
+		return text + ", except " + strings.Join(w.Except, ", ")
+	}
+	return text
+}
+
+func readiness(r *fault.Rule) string {
+	switch {
+	case r.Unready == "":
+		return ""
+	case r.DeploymentOnly:
+		return "Deployment"
+	}
+	return "Both"
+}
+
+func problem(r *fault.Rule) string {
+	switch {
+	case r.Group == "":
+		return ""
+	case r.After > 0:
+		return fmt.Sprintf("%s after %s (%s)", r.Severity, units.FormatDuration(r.After), r.Group)
+	}
+	return fmt.Sprintf("%s (%s)", r.Severity, r.Group)
+}
+
+func remedy(r *fault.Rule) string {
+	if r.Command == "" {
+		return r.Remedy
+	}
+	return r.Remedy + ": `kubectl infra " + r.Command + "`"
+}

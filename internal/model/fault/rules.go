@@ -1,0 +1,156 @@
+package fault
+
+import (
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/model/health"
+	"socialweb.computer/infra-apiserver/internal/model/newaddress"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Patience is how long a step that normally takes seconds may last.
+const Patience = 5 * time.Minute
+
+const (
+	isTrue, isFalse, isUnknown = metav1.ConditionTrue, metav1.ConditionFalse, metav1.ConditionUnknown
+	reconciling, stalled       = health.ConditionReconciling, health.ConditionStalled
+
+	requester, backup, check, delivery = "requester", "backup", "check", "delivery"
+
+	wrongPower  = "are not in the requested power state"
+	unmetChecks = "do not pass their checks"
+)
+
+// PowerReasons are the reasons of PowerApplied and GuestStopped.
+var PowerReasons = []string{
+	v1alpha1.ReasonPowerPending, v1alpha1.ReasonPowerUnsupported, v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonBackingUp,
+	v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended,
+}
+
+// harmlessDataReasons includes FinalBackupFailed, because status.losses covers it.
+var harmlessDataReasons = []string{
+	v1alpha1.ReasonBackedUp, v1alpha1.ReasonNoBackupYet, v1alpha1.ReasonRestoring,
+	v1alpha1.ReasonStandby, v1alpha1.ReasonFenced, v1alpha1.ReasonStopped, v1alpha1.ReasonFinalBackupFailed,
+}
+
+// Rules is the table, in the order of priority. For each effect, the first rule that has it and selects a condition applies.
+var Rules = slices.Concat(hostRules, serviceRules,
+	deliveryRules(v1alpha1.ConditionConnectionsCurrent), deliveryRules(v1alpha1.ConditionKeysCurrent), deliveryRules(v1alpha1.ConditionSecretCurrent),
+	checkRules, otherRules)
+
+// A power request comes before a stop, because it may be the remedy for that stop.
+var hostRules = []Rule{{
+	When: When{Condition: v1alpha1.ConditionRecordsWritable, Status: isFalse}, Owner: requester,
+	Group: Contract, Problem: Problem{Severity: Warning, Remedy: "Check the account's login, PDS and rate limit"},
+}, {
+	When: When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Reason: v1alpha1.ReasonPowerUnsupported}, Owner: requester,
+	Unready: wrongPower, DeploymentOnly: true, Health: stalled,
+	Group: Contract, Problem: Problem{Severity: Warning, Remedy: "Ask the host to upgrade"},
+}, {
+	When: When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Reason: v1alpha1.ReasonSuspended}, Owner: requester,
+	Unready: wrongPower, DeploymentOnly: true, Health: stalled,
+}, {
+	When: When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse}, Owner: requester,
+	Unready: wrongPower, DeploymentOnly: true, Health: reconciling, Reasons: PowerReasons,
+}, {
+	When:  When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Except: []string{v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonSuspended, v1alpha1.ReasonBackingUp}},
+	Owner: requester, Group: Contract, Problem: Problem{After: Patience, Severity: Critical, Remedy: "Ask the host why the guest does not start or stop"},
+}, {
+	When: When{Condition: v1alpha1.ConditionGuestStopped, Status: isTrue, Reason: v1alpha1.ReasonSuspended}, Owner: requester,
+	Unready: wrongPower, Health: stalled, State: v1alpha1.GuestSuspended, Down: true,
+	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Ask the host to resume the guest"},
+}, {
+	When: When{Condition: v1alpha1.ConditionGuestStopped, Status: isTrue, Reason: v1alpha1.ReasonStopped}, Owner: requester,
+	Unready: wrongPower, Health: reconciling, State: v1alpha1.GuestStopped, Down: true,
+}, {
+	When: When{Condition: v1alpha1.ConditionGuestStopped, Status: isTrue, Except: []string{v1alpha1.ReasonStopped}}, Owner: requester,
+	Unready: wrongPower, Health: stalled, State: v1alpha1.GuestStopped, Down: true, Reasons: []string{v1alpha1.ReasonPoweredOff},
+	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Start the guest", Command: "start NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionReceiptCurrent, Reason: newaddress.ReasonChanged}, Owner: requester,
+	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Accept the new address", Command: "accept-address NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionReceiptCurrent, Reason: newaddress.ReasonRefused}, Owner: requester,
+	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Ask the host to correct the address, and then accept it", Command: "accept-address NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionGuestReachable, Status: isFalse}, Owner: requester,
+	Unready: "do not answer SSH", Health: reconciling, State: v1alpha1.GuestUnreachable, Down: true, Reasons: []string{v1alpha1.ReasonGuestUnreachable},
+	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Ask the host whether its machine is online. If it is, restart the guest", Command: "restart NAME"},
+}}
+
+var serviceRules = []Rule{{
+	When: When{Condition: v1alpha1.ConditionGuestBooted, Status: isFalse}, Owner: requester,
+	Unready: "have not finished booting", Health: stalled, State: v1alpha1.GuestBootFailed, Down: true, Reasons: []string{v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode},
+	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Log in and repair the guest", Command: "ssh NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionConfigured, Status: isFalse, Reason: v1alpha1.ReasonSecretMissing}, Owner: requester,
+	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Create the Secret, and allow the controller to read it"},
+}, {
+	When: When{Condition: v1alpha1.ConditionConfigured, Status: isFalse}, Owner: requester,
+	Health: stalled, Final: true, Prefix: "the user data was not applied: ", State: v1alpha1.GuestUserDataFailed, Reasons: []string{v1alpha1.ReasonUserDataFailed},
+	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Read the log, and then request a new guest with corrected user data", Command: "logs NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionConfigured, Status: isUnknown, Except: []string{v1alpha1.ReasonUserDataRuns}}, Owner: requester,
+	Group: Service, Problem: Problem{After: Patience, Severity: Critical, Remedy: "Log in to find the cause", Command: "ssh NAME"},
+}}
+
+var checkRules = []Rule{{
+	When: When{Condition: v1alpha1.ConditionHealthy, Status: isFalse}, Owner: check,
+	Unready: unmetChecks, Health: reconciling, State: v1alpha1.GuestUnhealthy,
+	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Log in and repair the service", Command: "ssh NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionHealthy, Status: isUnknown}, Owner: check,
+	Unready: unmetChecks, Health: reconciling, State: v1alpha1.GuestStarting,
+}, {
+	When: When{Condition: v1alpha1.ConditionRoutesOpen, Status: isFalse}, Owner: check,
+	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Correct the route's port, or log in and start the service", Command: "ssh NAME"},
+}}
+
+var otherRules = []Rule{{
+	When: When{Condition: v1alpha1.ConditionPortsReturned, Status: isFalse, Reason: v1alpha1.ReasonPortsMissing}, Owner: backup,
+	Group: Service, Problem: Problem{After: time.Minute, Severity: Critical, Remedy: "Log in and start the service, and make the user data start it too", Command: "ssh NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Reason: v1alpha1.ReasonPrepareFailed}, Owner: backup,
+	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Read the log, and then request a new guest with a corrected data.prepare", Command: "logs NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Except: harmlessDataReasons}, Owner: backup,
+	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Remove the cause, and the restore is retried. List the backups", Command: "backups NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionBackedUp, Except: harmlessDataReasons}, Owner: backup,
+	Group: Data, Problem: Problem{Severity: Warning, Remedy: "Remove the cause, and take a backup", Command: "backup NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionReceiptCurrent, Status: isFalse}, Owner: requester,
+	Group: Contract, Problem: Problem{Severity: Warning, Remedy: "Ask the host why the guest's address or host key has changed"},
+}, {
+	When: When{Condition: v1alpha1.ConditionPeersCurrent, Status: isFalse}, Owner: delivery,
+	Group: Contract, Problem: Problem{After: Patience, Severity: Warning, Remedy: "Log in, and check that /etc/infra is writable", Command: "ssh NAME"},
+}}
+
+// deliveryRules returns the rules for the condition of the keys, the connections or the Secret.
+func deliveryRules(condition string) []Rule {
+	with := func(reason string, p Problem) Rule {
+		return Rule{When: When{Condition: condition, Status: isFalse, Reason: reason}, Owner: delivery, Group: Group(condition), Problem: p}
+	}
+	rules := []Rule{
+		with(v1alpha1.ReasonNotApproved, Problem{Severity: Warning, Remedy: "Review the contract and its hosts, and approve it", Command: "agree NAME"}),
+		with(v1alpha1.ReasonAgentTooOld, Problem{Severity: Critical, Remedy: "Ask the host to upgrade, and then restart the guest", Command: "restart NAME"}),
+	}
+	undelivered := with(v1alpha1.ReasonNotDelivered, Problem{})
+	undelivered.Group, undelivered.Health = "", reconciling
+	switch condition {
+	case v1alpha1.ConditionConnectionsCurrent:
+		failed := with(v1alpha1.ReasonConnectionFailed, Problem{Severity: Critical, Remedy: "Remove the cause, and the guest tries again"})
+		failed.Unready, failed.DeploymentOnly, failed.Health = "cannot use their connections", true, reconciling
+		rules = append(rules, failed, undelivered)
+	case v1alpha1.ConditionKeysCurrent:
+		rules = append(rules, undelivered)
+	case v1alpha1.ConditionSecretCurrent:
+		rules = append(rules,
+			with(v1alpha1.ReasonSecretMissing, Problem{Severity: Warning, Remedy: "Create the Secret, and allow the controller to read it"}),
+			with(v1alpha1.ReasonSecretHookFailed, Problem{Severity: Critical, Remedy: "Log in, and run the hook to see its output. It is retried until it succeeds", Command: "ssh NAME"}))
+	}
+	return append(rules, with("", Problem{After: time.Minute, Severity: Critical, Remedy: "Check that the guest answers and has free disk space", Command: "ssh NAME"}))
+}
