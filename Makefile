@@ -115,7 +115,7 @@ generate: ## Regenerate the code, the manifests and the reference pages
 	@$(MAKE) --no-print-directory reference
 
 .PHONY: reference
-reference: build ## Regenerate only the field and flag references in docs/reference
+reference: build ## Regenerate only the references of conditions, fields and flags in docs/reference
 	$(GO) run ./hack/refdocs bin docs/reference
 
 .PHONY: clean
@@ -439,7 +439,7 @@ verify-example: build user-namespaces
 .PHONY: verify-reference
 verify-reference: build
 	$(GO) run ./hack/refdocs bin .cache/reference
-	@for page in fields.md flags.md; do \
+	@for page in conditions.md fields.md flags.md; do \
 	  diff -u docs/reference/$$page .cache/reference/$$page || { echo "docs/reference is out of date: run make reference" >&2; exit 1; }; \
 	done
 
