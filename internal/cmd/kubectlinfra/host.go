@@ -17,7 +17,7 @@ func newHost(f *factory, s Streams) *cobra.Command {
 		Use:   "host",
 		Short: "Show the guests that you host, and suspend or end them",
 		Long: "List the guests that you host by tenant, the disks that you keep for ended guests, and each offer's used and offered capacity.\n\n" +
-			"DISK USED is the space that a guest occupies on the host, which is measured every minute. It is <unknown> if the provider " +
+			"DISK USED is the space that a guest occupies on the host, which is measured every minute while it changes, and otherwise every 16 minutes. It is <unknown> if the provider " +
 			"does not measure it. A tenant is shown by DID if its handle cannot be verified. To list the guests that you rent, run `kubectl infra list`.",
 		Example: "  kubectl infra host\n  kubectl infra host --tenant alice.example.com -o yaml\n  kubectl infra host evict 5a1d --after 2d",
 		Args:    noCommand,

@@ -35,6 +35,8 @@ type Reconciler struct {
 	retries   *retryTracker
 	guestLog  guestLog
 	applying  sync.Map // from Key to applyCall
+	// usageIntervals belongs to the only worker that measures disks.
+	usageIntervals map[Key]time.Duration
 }
 
 // NewReconciler returns the Reconciler of a host. The arguments "cached" and "keys" provide access
@@ -43,7 +45,7 @@ type Reconciler struct {
 func NewReconciler(api API, cached func(Key) *v1alpha1.ManagedDeployment, keys iter.Seq[Key], providers map[string]provider.Provider, host string, c clock.PassiveClock) *Reconciler {
 	return &Reconciler{
 		api: api, cached: cached, keys: keys, providers: providers, host: host, clock: c,
-		leases: &leaseManager{api: api, holder: holder(host), host: host}, retries: newRetryTracker(),
+		leases: &leaseManager{api: api, holder: holder(host), host: host}, retries: newRetryTracker(), usageIntervals: map[Key]time.Duration{},
 	}
 }
 

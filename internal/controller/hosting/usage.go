@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// usageInterval is the time between two measurements of a deployment's disks.
-	usageInterval = time.Minute
+	// The time between two measurements of a deployment's disks doubles within these limits while their size is
+	// stable. The providers' guard against a full volume does not depend on these measurements.
+	usageInterval, maxUsageInterval = time.Minute, 16 * time.Minute
 	// usageDelay is the time between a change of a deployment's phase and the next measurement. The
 	// delay keeps the status write away from the hand-over of a new guest.
 	usageDelay = time.Second
@@ -42,6 +43,7 @@ func (c *Controller) usageChanged(was, is any) {
 func (r *Reconciler) reconcileUsage(ctx context.Context, k Key) (time.Time, error) {
 	d := r.cached(k)
 	if d == nil || d.DeletionTimestamp != nil || len(d.Status.Guests) == 0 || decision.OnOtherHost(d, r.host) {
+		delete(r.usageIntervals, k)
 		return time.Time{}, nil
 	}
 	meter, ok := r.providers[d.Spec.Provider].(provider.DiskMeter)
@@ -65,9 +67,12 @@ func (r *Reconciler) reconcileUsage(ctx context.Context, k Key) (time.Time, erro
 			g.DiskUsage, changed = apiresource.NewQuantity((bytes+usageUnit-1)/usageUnit*usageUnit, apiresource.BinarySI), true
 		}
 	}
-	if changed {
-		_, err = r.api.UpdateStatus(ctx, &updated)
+	if !changed {
+		r.usageIntervals[k] = min(max(2*r.usageIntervals[k], usageInterval), maxUsageInterval)
+		return r.clock.Now().Add(r.usageIntervals[k]), nil
 	}
+	delete(r.usageIntervals, k)
+	_, err = r.api.UpdateStatus(ctx, &updated)
 	return next, framework.IgnoreGone(err)
 }
 

@@ -3,9 +3,11 @@ package hosting
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
+	clocktesting "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/provider/fake"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -69,4 +71,20 @@ func TestDiskUsageIsWrittenOnlyAfterASignificantChange(t *testing.T) {
 		require.Equal(t, step.want, api.stored.Status.Guests[0].DiskUsage.String(), step.name)
 		require.Equal(t, step.writes, api.writes, step.name)
 	}
+}
+
+func TestStableDisksAreMeasuredLessOften(t *testing.T) {
+	t.Parallel()
+	api, p, now := &statusRecorder{stored: &v1alpha1.ManagedDeployment{}}, &meter{}, time.Now()
+	api.stored.Spec.Provider, api.stored.Status.Guests = "local", []v1alpha1.GuestStatus{{Name: "guest"}}
+	cached := func(Key) *v1alpha1.ManagedDeployment { return api.stored }
+	r := NewReconciler(api, cached, nil, map[string]provider.Provider{"local": p}, "here", clocktesting.NewFakePassiveClock(now))
+	var minutes []float64
+	for _, gibibytes := range []int64{1, 1, 1, 1, 1, 1, 1, 2, 2} {
+		p.usage = map[string]int64{"guest": gibibytes << 30}
+		next, err := r.reconcileUsage(t.Context(), Key{"default", "web"})
+		require.NoError(t, err)
+		minutes = append(minutes, next.Sub(now).Minutes())
+	}
+	require.Equal(t, []float64{1, 1, 2, 4, 8, 16, 16, 1, 1}, minutes)
 }
