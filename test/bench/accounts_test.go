@@ -178,8 +178,8 @@ func BenchmarkBusyPDS(b *testing.B) {
 	later := measure.Turns(b, 0, 5, quiet.shell, with.shell, without.shell)
 	row := func(what string, busy, quiet, allowed time.Duration) {
 		addAccountRow(b, measure.Row{
-			What: what, Ours: measure.Round(busy).String(), Theirs: fmt.Sprintf("on quiet PDSes: %s, plus %s", measure.Round(quiet), allowed),
-			Ratio: ratio(busy, quiet+allowed), Goal: "≤ 1", Where: "each event of a Jetstream triggers a poll of up to three requests",
+			What: what, Ours: measure.Round(busy).String(), Theirs: fmt.Sprintf("on quiet PDSes: %s", measure.Round(quiet)),
+			Ratio: ratio(busy, quiet), Goal: measure.Allowing(quiet, allowed), Where: "each event of a Jetstream triggers a poll of up to three requests",
 		})
 	}
 	row("First request to shell on busy PDSes, with a Jetstream", first[1], first[0], time.Second)

@@ -60,8 +60,8 @@ func BenchmarkChecks(b *testing.B) {
 	written := slices.DeleteFunc(e.versions(b), func(v string) bool { return slices.Contains(versions, v) })
 
 	checked = []measure.Row{{
-		What: "A service stops, until Unhealthy", Ours: noticed.String(), Theirs: "the thresholds: 3s, plus 2s",
-		Ratio: ratio(noticed.Median(), 5*time.Second), Goal: "≤ 1", Where: "three attempts, and the status writes of the ComputeContract and the Infra",
+		What: "A service stops, until Unhealthy", Ours: noticed.String(), Theirs: "the thresholds: 3s",
+		Ratio: ratio(noticed.Median(), 3*time.Second), Goal: measure.Allowing(3*time.Second, 2*time.Second), Where: "three attempts, and the status writes of the ComputeContract and the Infra",
 	}, {
 		What: "100 healthy guests with checks", Ours: fmt.Sprintf("%.2f %% of a core; %d objects and %.0f records written", 100*share, len(written), putsAfter-puts),
 		Theirs: "the budget: 2 %, and no write", Ratio: share / 0.02, Goal: "≤ 1", Where: "the checks, SSH keepalives, reachability probes and the idle server",

@@ -84,7 +84,7 @@ func BenchmarkConnections(b *testing.B) {
 	times = measure.Turns(b, 1, 7, download(private), download(forwarded))
 	row("Copy", times[0], "`ssh -L`", times[1].Median(), "≤ 1.1", "encryption and copying")
 	row("New target", measure.Turns(b, 1, takeovers, e.takeOver(getterOf(private, httpPort)))[0], "the budget", time.Second, "≤ 1", "the delivery of the table, and a login")
-	row("New connection", measure.Turns(b, 1, 21, e.connectSlowly(b, private))[0], "one round trip plus 5 ms", linkDelay+5*time.Millisecond, "≤ 1", "opening a channel")
+	row("New connection", measure.Turns(b, 1, 21, e.connectSlowly(b, private))[0], "one round trip", linkDelay, measure.Allowing(linkDelay, 5*time.Millisecond), "opening a channel")
 }
 
 // getterOf returns a function like entrance.get for another address.

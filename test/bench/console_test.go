@@ -73,8 +73,8 @@ func untilShown(page *testbrowser.Page, selector, condition string, action func(
 // delayRow compares a result with its baseline plus the delay that the goal allows.
 func delayRow(what string, ours measure.Times, baseline string, theirs measure.Times, allowed time.Duration, where string) measure.Row {
 	return measure.Row{
-		What: what, Ours: ours.String(), Theirs: fmt.Sprintf("%s: %s, plus %s", baseline, theirs, allowed),
-		Ratio: ratio(ours.Median(), theirs.Median()+allowed), Goal: "≤ 1", Where: where,
+		What: what, Ours: ours.String(), Theirs: fmt.Sprintf("%s: %s", baseline, theirs),
+		Ratio: ratio(ours.Median(), theirs.Median()), Goal: measure.Allowing(theirs.Median(), allowed), Where: where,
 	}
 }
 

@@ -63,8 +63,8 @@ func BenchmarkRelayAfterANewAddress(b *testing.B) {
 
 	row := measure.Row{
 		What: "Time until a guest is reachable after a new public address", Ours: recovery.Round(time.Second).String(),
-		Theirs: fmt.Sprintf("The relay's own timeout of %s, plus %s", timeout.Round(time.Second), allowance),
-		Ratio:  recovery.Seconds() / (timeout + allowance).Seconds(), Goal: "≤ 1", Where: "waiting until sshd releases the ports",
+		Theirs: "the relay's own timeout: " + timeout.Round(time.Second).String(),
+		Ratio:  recovery.Seconds() / timeout.Seconds(), Goal: measure.Allowing(timeout, allowance), Where: "waiting until sshd releases the ports",
 	}
 	row.Log(b)
 	relayed = append(relayed, row)

@@ -66,8 +66,8 @@ func BenchmarkContainers(b *testing.B) {
 
 	rows := []measure.Row{{
 		What: "Request to a shell in a container", Ours: measure.Round(median(requests)).String(),
-		Theirs: fmt.Sprintf("systemd's boot: %s, plus %s", measure.Round(median(boots)), allowance),
-		Ratio:  median(requests).Seconds() / (median(boots) + allowance).Seconds(), Goal: "≤ 1",
+		Theirs: "systemd's boot: " + measure.Round(median(boots)).String(),
+		Ratio:  median(requests).Seconds() / median(boots).Seconds(), Goal: measure.Allowing(median(boots), allowance),
 	}, {
 		What: "Memory of an idle container with its helper", Ours: fmt.Sprintf("%.0f MB", memory/1e6), Theirs: "the budget: 40 MB", Ratio: memory / budget, Goal: "≤ 1",
 	}, {

@@ -29,8 +29,8 @@ func BenchmarkDowntime(b *testing.B) {
 	move := downtime(w.client.during(b, func() { w.move(b) }))
 	row := measure.Row{
 		What: "Downtime of Debian's PostgreSQL with 40 MiB and prepare", Ours: measure.Round(move).String(),
-		Theirs: fmt.Sprintf("a restart after SIGKILL: %s, plus %s", measure.Round(restart), allowance),
-		Ratio:  move.Seconds() / (restart + allowance).Seconds(), Goal: "≤ 1", Where: "The data directory has " + size + " MiB",
+		Theirs: "a restart after SIGKILL: " + measure.Round(restart).String(),
+		Ratio:  move.Seconds() / restart.Seconds(), Goal: measure.Allowing(restart, allowance), Where: "The data directory has " + size + " MiB",
 	}
 	row.Log(b)
 	if *reportPath != "" {

@@ -18,15 +18,14 @@ import (
 // warm is the number of initial requests that are not measured.
 const warm = 10
 
-// withinCall reports this server's latency. The baseline is the CRD's latency plus the latency of
-// one direct PDS call.
+// withinCall reports this server's latency. The baseline is the CRD's latency, and the goal allows one direct
+// PDS call more.
 func withinCall(b *testing.B, r measure.Row, call string, t []measure.Times) {
 	b.Helper()
 	ours, crd, raw := t[0].Median(), t[1].Median(), t[2].Median()
 	r.Ours = t[0].String()
-	r.Theirs = fmt.Sprintf("CRD: %s; %s: %s", t[1], call, t[2])
-	r.Ratio = float64(ours) / float64(crd+raw)
-	r.Goal = fmt.Sprintf("≤ 1 (against the sum of both; against only the CRD %.2f)", float64(ours)/float64(crd))
+	r.Theirs, r.Ratio, r.Goal = "CRD: "+t[1].String(), float64(ours)/float64(crd), measure.Allowing(crd, raw)
+	r.Where = fmt.Sprintf("%s: %s; %s", call, t[2], r.Where)
 	add(b, r)
 }
 

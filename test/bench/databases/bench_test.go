@@ -91,8 +91,8 @@ func (db database) rows(b *testing.B) []measure.Row {
 	}
 	return []measure.Row{{
 		What: "Pause of " + db.name, Ours: fmt.Sprintf("%s, %d of %[2]d intact", pauses, *trials),
-		Theirs: fmt.Sprintf("twice a read of %s, plus %s", measure.Round(reads.Median()), allowance),
-		Ratio:  float64(pauses.Median()) / float64(2*reads.Median()+allowance), Goal: "≤ 1", Where: "stopping the processes, and updating the spool",
+		Theirs: "a read: " + measure.Round(reads.Median()).String(),
+		Ratio:  float64(pauses.Median()) / float64(reads.Median()), Goal: measure.Allowing(reads.Median(), reads.Median()+allowance), Where: "stopping the processes, and updating the spool",
 	}, {
 		What: "Bytes stored for " + db.name, Ours: fmt.Sprintf("%d MiB", stored>>20), Theirs: fmt.Sprintf("idle: %d MiB", full>>20),
 		Ratio: float64(stored) / float64(full), Goal: "≤ 1.1", Where: "the chunks that were sent before their file changed",

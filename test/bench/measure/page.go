@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,17 +20,24 @@ var (
 	marker = regexp.MustCompile(`<!-- ([^:]+): (.+) -->`)
 )
 
-// Report prints all rows of a section, and updates the page at path. If only some benchmarks were selected, an
+// Report prints all rows of a section, and updates the page at path, which is docs/benchmarks.md, and the
+// page with the other rows. If only some benchmarks were selected, an
 // incomplete section is printed but does not change the page.
 func Report(path, machine string, s *Section) error {
 	if _, err := fmt.Fprintf(os.Stdout, "\n%s", s); err != nil {
 		return err
 	}
+	detailsPath := filepath.Join(filepath.Dir(path), "..", "test", "bench", "README.md")
 	page, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	updated, err := UpdatePage(string(page), machine, s)
+	details, err := os.ReadFile(detailsPath)
+	if err != nil {
+		return err
+	}
+	const separator = "\n\f\n" // Either both pages change, or neither does.
+	updated, err := UpdatePage(string(page)+separator+string(details), machine, s)
 	if errors.Is(err, ErrIncomplete) && !Whole() {
 		_, err = fmt.Fprintf(os.Stdout, "\n%s is unchanged: %v\n", path, err)
 		return err
@@ -37,7 +45,8 @@ func Report(path, machine string, s *Section) error {
 	if err != nil {
 		return fmt.Errorf("update %s: %w", path, err)
 	}
-	return os.WriteFile(path, []byte(updated), 0o644)
+	first, second, _ := strings.Cut(updated, separator)
+	return errors.Join(os.WriteFile(path, []byte(first), 0o644), os.WriteFile(detailsPath, []byte(second), 0o644))
 }
 
 // Write calls Report with the current state of this machine.
@@ -45,7 +54,7 @@ func Write(path string, s *Section) error { return Report(path, Machine(), s) }
 
 // UpdatePage returns a Markdown page with a section's results. It changes two kinds of table rows, and keeps all other text:
 //
-//   - If a row's first cell contains "<!-- TITLE: NAME -->", the next four cells get the result, baseline, ratio and goal.
+//   - If a row's first cell contains "<!-- TITLE: NAME -->", the next cells get the result, baseline, ratio and goal, as far as they exist.
 //   - The row whose first cell is the title summarizes the section: the machine, the number of rows and the missed goals.
 //
 // It returns ErrIncomplete if the section lacks a row that the page selects, or has fewer rows than its summary counts.
@@ -54,7 +63,7 @@ func UpdatePage(page, machine string, s *Section) (string, error) {
 	for i, line := range lines {
 		cells := strings.Split(strings.TrimSuffix(strings.TrimPrefix(line, "| "), " |"), " | ")
 		switch m := marker.FindStringSubmatch(cells[0]); {
-		case len(cells) >= 5 && m != nil && m[1] == s.Title:
+		case len(cells) >= 4 && m != nil && m[1] == s.Title:
 			at := slices.IndexFunc(s.Rows, func(r Row) bool { return r.What == m[2] })
 			if at < 0 {
 				return "", fmt.Errorf("%w: %q has no row %q", ErrIncomplete, s.Title, m[2])

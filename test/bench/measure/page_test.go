@@ -62,13 +62,13 @@ func TestUpdatePageRefusesMismatchedSections(t *testing.T) {
 	require.ErrorContains(t, err, "no summary")
 }
 
-// TestPublishedPageHasEverySection checks that docs/benchmarks.md refers to every section title.
+// TestPublishedPageHasEverySection checks that test/bench/README.md refers to every section title.
 // Otherwise a benchmark run could not update the page. For each title, the test passes an empty
 // section to UpdatePage. UpdatePage returns ErrIncomplete only if the page refers to that title, so
 // the test expects this error.
 func TestPublishedPageHasEverySection(t *testing.T) {
 	t.Parallel()
-	published, err := os.ReadFile("../../../docs/benchmarks.md")
+	published, err := os.ReadFile("../README.md")
 	require.NoError(t, err)
 	for _, title := range []string{
 		measure.Market, measure.Accounts, measure.Machines, measure.AgainstPDS, measure.Deployments, measure.Guests,

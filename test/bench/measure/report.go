@@ -6,9 +6,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
-// These are the titles of the sections. docs/benchmarks.md refers to them.
+// These are the titles of the sections. docs/benchmarks.md and test/bench/README.md refer to them.
 const (
 	Market      = "Between two installations"
 	Accounts    = "Busy accounts"
@@ -44,6 +45,11 @@ type Row struct {
 	Goal string
 	// Where explains which work accounts for the result.
 	Where string
+}
+
+// Allowing returns the goal that a result takes at most the given time longer than its baseline.
+func Allowing(baseline, allowance time.Duration) string {
+	return fmt.Sprintf("≤ %.2f (%s more)", 1+allowance.Seconds()/baseline.Seconds(), Round(allowance))
 }
 
 // Missed reports whether the row's ratio exceeds its goal. It returns false if the row has no goal.
