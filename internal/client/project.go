@@ -59,8 +59,10 @@ func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Proj
 		}
 	case err != nil:
 		return nil, err
-	case !d.IsProject() || d.Meta.DeletionTimestamp != nil:
-		return nil, fmt.Errorf("%s exists, but is not a running Compose project: choose another name, as in kubectl infra deploy %s-2", d.Describe(), name)
+	case d.Meta.DeletionTimestamp != nil:
+		return nil, fmt.Errorf("%s is still being deleted: first run kubectl infra wait %s --for=delete", d.Describe(), name)
+	case !d.IsProject():
+		return nil, fmt.Errorf("%s exists, but is not a Compose project: choose another name, as in kubectl infra deploy %s-2", d.Describe(), name)
 	default:
 		bound := first(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == GuestContract }).SecretRef
 		if bound.Name != p.SecretRef.Name || !d.HasData(GuestContract) {
@@ -119,6 +121,9 @@ func (c *Client) WriteProjectSecret(ctx context.Context, p *Project, data map[st
 	return err
 }
 
+// ErrMoving means that a project cannot be updated now.
+var ErrMoving = errors.New("the project is moving to a new guest")
+
 // CheckUpdate returns an error if the project cannot be updated in place now. It returns the guest that
 // serves the project, or nil if the first guest has not started yet.
 func (c *Client) CheckUpdate(ctx context.Context, g DeclaredGuest) (*v1alpha1.ComputeContract, error) {
@@ -130,8 +135,10 @@ func (c *Client) CheckUpdate(ctx context.Context, g DeclaredGuest) (*v1alpha1.Co
 	case meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionSecretsAgreed):
 		err = errors.New(conditionMessage(g.Deployment, v1alpha1.ConditionSecretsAgreed))
 	case p.next != nil:
-		err = fmt.Errorf("%s is moving to a new guest: wait for the move, or run kubectl infra move %s --abort", g, g.args())
-	case p.wantsGuest() && p.spec.PowerState != v1alpha1.PowerStopped && g.Deployment.EndedError(g.Contract) == nil && !p.running():
+		err = fmt.Errorf("%w: wait for the move, or run kubectl infra move %s --abort", ErrMoving, g.Deployment.Name)
+	case p.spec.PowerState == v1alpha1.PowerStopped:
+		err = fmt.Errorf("%s is stopped: run kubectl infra start %[1]s", g.Deployment.Name)
+	case p.wantsGuest() && g.Deployment.EndedError(g.Contract) == nil && !p.running():
 		return nil, nil
 	case p.running() && compute.Reason(p.current, v1alpha1.ConditionSecretCurrent) == v1alpha1.ReasonNotApproved:
 		err = fmt.Errorf("the guest is not approved for the Secret: review it, and run kubectl infra agree %s", g.args())
@@ -199,7 +206,7 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 		if err := cmp.Or(p.requireReplace(), p.checkHandover(), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
-		if err := o.confirm(ctx, "The new size, host or ports require a move of %s to a new guest.", p); err != nil {
+		if err := o.confirm(ctx, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {
 			return nil, err
 		}
 	}

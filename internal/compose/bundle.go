@@ -45,7 +45,7 @@ type Settings struct {
 // Bundle is one revision of a project. Its archive contains these files, in which each line has fields
 // that are separated by spaces:
 //
-//	manifest.json     the Settings, the services, and the values that must not appear in a log
+//	manifest.json     the Settings, the services, the variables, and the values that must not appear in a log
 //	guest.sh
 //	compose.json      the resolved project
 //	name, pull        the project's name, and Settings.Pull
@@ -63,7 +63,9 @@ type Bundle struct {
 type manifest struct {
 	Settings
 	Services []string `json:"services"`
-	Values   []string `json:"values,omitempty"`
+	// Variables names the variables that were set.
+	Variables []string `json:"variables,omitempty"`
+	Values    []string `json:"values,omitempty"`
 }
 
 func digest(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
@@ -88,10 +90,20 @@ func (p *Project) Resembles(b *Bundle) bool {
 	return kept == len(p.model.Services) || 2*kept > len(b.Services)
 }
 
+// LostVariables returns the variables that were set for an earlier revision, if none of them is set now. That
+// happens in a fresh clone, which has no .env.
+func (p *Project) LostVariables(b *Bundle) []string {
+	if slices.ContainsFunc(b.Variables, func(name string) bool { return p.variables[name] }) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(b.Variables), func(name string) bool { _, used := p.variables[name]; return !used })
+}
+
 // Bundle reads the mounted files, and packs the project.
 func (p *Project) Bundle(s Settings) (*Bundle, error) {
 	b := &Bundle{manifest: manifest{Settings: s, Services: p.model.ServiceNames()}}
 	b.Values = sets.List(p.values.Clone().Delete(b.Services...).Delete(""))
+	b.Variables = slices.DeleteFunc(slices.Sorted(maps.Keys(p.variables)), func(name string) bool { return !p.variables[name] })
 	head, err := json.Marshal(b.manifest)
 	if err != nil {
 		return nil, err

@@ -5,8 +5,8 @@
 #   serve, stop         are that service: they apply each new revision, and stop the containers
 #   wait REVISION       prints the output of a revision's update, and exits with its result
 #   again               makes the service apply the revision again
-#   check [REVISION]    succeeds if the Secret's revision works
-#   mark BACKUP         records the backup that precedes an update
+#   check [REVISION]    succeeds if the Secret's revision works, and repeats its warnings
+#   mark BACKUP         records the backup that precedes an update, and prints the last revision that worked
 #   previous            prints the backup and then the archive for a rollback
 #   compose ARGUMENT…   runs docker compose in the project
 #
@@ -223,11 +223,11 @@ fingerprint() (
 )
 
 # update_mount copies an upload into place, unless the guest has changed what was there. Its record has the
-# digest and the fingerprint of the last upload. The fingerprint is "-" while a copy is incomplete.
+# digest, the fingerprint and the time of the last upload. The fingerprint is "-" while a copy is incomplete.
 update_mount() {
   local dir=$1 record=$state/mounts/$2 upload=$3 path=$4 uploaded='' expected now wanted
   expected=$(digest </dev/null)
-  [[ ! -e $record ]] || read -r uploaded expected <"$record"
+  [[ ! -e $record ]] || read -r uploaded expected _ <"$record"
   if [[ $upload == - ]]; then
     [[ -e $root/$path ]] || mkdir -p "$root/$path"
     return
@@ -237,7 +237,8 @@ update_mount() {
   if [[ -e $root/$path ]]; then
     now=$(fingerprint "$dir" "$root" "$path")
     if [[ $expected != - && $now != "$expected" && $now != "$wanted" ]]; then
-      echo "Warning: $root/$path has changed in the guest, so it is kept, and your copy is not used."
+      echo "Warning: $root/$path has changed in the guest, so it is kept as data, and your copy is not used." \
+        "To use your copy, remove that path in the guest, and deploy again. To prevent such changes, mount it with :ro." | tee -a "$run/kept"
       return
     fi
   fi
@@ -245,7 +246,7 @@ update_mount() {
   [[ ! -e $root/$path ]] || entries "$dir" "$root" "$path" ! -type d -print0 | (cd "$root" && xargs -0r rm -f)
   entries "$dir" "$dir/files" "$path" -print0 | tar -C "$dir/files" --null --no-recursion -cf - -T - | tar -C "$root" --numeric-owner --touch -xf -
   sync --file-system "$root"
-  echo "$upload $wanted" | save "$record"
+  echo "$upload $wanted $EPOCHREALTIME" | save "$record"
 }
 
 # write_lock prints a Compose file that pins each image, and names the volumes that images declare. Its
@@ -273,7 +274,7 @@ write_lock() {
 
 command_start() {
   local dir=$state/$1 key upload path lock
-  rm -f "$run/up"
+  rm -f "$run/up" "$run/kept"
   : >"$run/started"
   while read -r key upload path; do update_mount "$dir" "$key" "$upload" "$path"; done <"$dir/mounts"
   lock=$(write_lock "$dir")
@@ -333,14 +334,16 @@ describe() {
 
 # This step waits until all services have worked for a while, and then records that the revision is good.
 command_settle() {
-  local found shown='' since=$SECONDS
+  local found line shown='' since=$SECONDS
   while found=$(problems "$1") || exit; [[ -n $found ]] || ((SECONDS - since < stable_after)); do
     [[ -z $found ]] || since=$SECONDS
     if grep -q '^[^ ]* failed ' <<<"$found" || { ((SECONDS > patience)) && grep -q '^[^ ]* failing ' <<<"$found"; }; then
       return 1
     fi
-    [[ -z $found || $found == "$shown" ]] || describe "$found" | sed 's/^/Waiting: /'
-    shown=${found:-$shown}
+    [[ -z $found ]] || while read -r line; do
+      [[ $shown == *"$line;"* ]] || echo "Waiting: $line"
+      shown+="$line;"
+    done < <(describe "$found")
     sleep 1
   done
   if [[ $(revision_of good) != "$1" ]]; then
@@ -375,13 +378,17 @@ command_explain() {
 }
 
 command_check() {
-  local revision found
+  local revision found path
   revision=$(digest <"$archive")
   [[ $revision == "${1:-$revision}" ]] || die "the guest has another revision"
   if [[ $(contents "$run/up") != "$revision" ]]; then
     [[ $(contents "$run/result") == [1-9]* ]] || die "the project is being started or updated"
-    die "the project's last update has failed: deploy it again to see why, or use deploy --rollback"
+    die "the project's last update has failed:"$'\n'"$(tail -n 25 "$run/log")"
   fi
+  while read -r _ _ path; do
+    [[ -e $root/$path ]] || die "the mount $root/$path is missing"
+  done <"$state/$revision/mounts"
+  contents "$run/kept"
   found=$(problems "$revision")
   [[ -z $found ]] || die "$(describe "$found" | paste -sd , | sed 's/,the /, the /g')"
 }
@@ -401,7 +408,10 @@ command_wait() {
 command_again() { [[ ! -e $run/result ]] || rm -f "$run/attempt"; }
 
 # After a failed update, the backup to return to is still the one from before that update.
-command_mark() { [[ ! $state/active -ef $state/good ]] || save "$state/good/backup" <<<"$1"; }
+command_mark() {
+  [[ ! $state/active -ef $state/good ]] || save "$state/good/backup" <<<"$1"
+  revision_of good
+}
 
 command_previous() {
   local target=$state/good

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -31,6 +34,8 @@ type Project struct {
 	Name string
 	// Ports lists the TCP ports that the services publish in the guest.
 	Ports []Port
+	// UsesHostNetwork is true if a service can listen on ports that Ports does not list.
+	UsesHostNetwork bool
 	// Warnings describes what differs from the project's behavior on the user's machine.
 	Warnings []string
 
@@ -45,11 +50,13 @@ type Project struct {
 	directories sets.Set[string]
 	// values must not appear in a log.
 	values sets.Set[string]
+	// variables says for each variable that the project uses whether it is set.
+	variables map[string]bool
 }
 
 // Load reads and checks a project.
 func Load(ctx context.Context, o Options) (*Project, error) {
-	p := &Project{uploads: map[string]*upload{}, directories: sets.New[string](), values: sets.New[string]()}
+	p := &Project{uploads: map[string]*upload{}, directories: sets.New[string](), values: sets.New[string](), variables: map[string]bool{}}
 	err := p.parse(ctx, o)
 	if err == nil {
 		p.Name = cmp.Or(o.Name, strings.Trim(strings.ReplaceAll(p.model.Name, "_", "-"), "-"))
@@ -100,6 +107,9 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 	}
 	var names []string
 	for _, file := range options.ConfigPaths {
+		if _, err := os.Stat(file); file != "-" && errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s does not exist: check the name after -f", file)
+		}
 		names = append(names, filepath.Base(file))
 	}
 	p.source = strings.Join(names, ", ")
@@ -117,6 +127,7 @@ func (p *Project) configureLoader(o *loader.Options) {
 		value, found := lookup(name)
 		if name != "PWD" && name != "COMPOSE_PROJECT_NAME" {
 			p.values.Insert(value)
+			p.variables[name] = found
 		}
 		return value, found
 	}
@@ -125,12 +136,16 @@ func (p *Project) configureLoader(o *loader.Options) {
 // quotedLine matches the part of an error that repeats a line of an environment file.
 var quotedLine = regexp.MustCompile(`(?s)(line \d+: (unterminated quoted value|unexpected character)).*`)
 
-// withRemedy removes the environment's values from an error of compose-go.
+// withRemedy rewords an error of compose-go, and removes the environment's values from it.
 func withRemedy(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s; correct the project, or set the variable in .env or with --env-file", quotedLine.ReplaceAllString(err.Error(), "$1"))
+	text := strings.ReplaceAll(quotedLine.ReplaceAllString(err.Error(), "$1"), " false schema", " is not a known attribute")
+	if _, missing := errors.AsType[*template.MissingRequiredError](err); missing {
+		text += "; set it in .env or with --env-file"
+	}
+	return errors.New(text)
 }
 
 // resolveFiles merges a service's env_file and label_file into the service.
@@ -146,7 +161,7 @@ func (p *Project) resolveFiles(s types.ServiceConfig) (types.ServiceConfig, erro
 		one, err = one.WithServicesLabelsResolved(true)
 	}
 	if err != nil {
-		return s, fmt.Errorf("%s; create or correct the file", quotedLine.ReplaceAllString(err.Error(), "$1"))
+		return s, fmt.Errorf("%w; create or correct the file", withRemedy(err))
 	}
 	s = one.Services[s.Name]
 	for _, value := range s.Environment.ToMapping() {

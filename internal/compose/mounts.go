@@ -174,8 +174,12 @@ func (p *Project) place(user, written string, writable, required bool) (string, 
 		return path.Clean(written), p.placeInGuest(user, path.Clean(written), writable)
 	}
 	local := p.localPath(written)
-	if _, err := os.Stat(local); required && errors.Is(err, fs.ErrNotExist) {
+	switch _, err := os.Stat(local); {
+	case !errors.Is(err, fs.ErrNotExist):
+	case required:
 		return "", fmt.Errorf("%s does not exist: create it, or remove the mount", written)
+	case !writable || strings.Contains(strings.TrimPrefix(filepath.Base(local), "."), "."):
+		p.warnf("%s does not exist, so the %s gets an empty directory unless the guest already has that path", written, user)
 	}
 	p.uploads[below] = &upload{written: written, local: local}
 	return path.Join(root, below), nil

@@ -83,8 +83,10 @@ func (p *Project) translateService(c types.ServiceConfig) (types.ServiceConfig, 
 	switch attribute := newerAttribute(&c); {
 	case attribute != "":
 		return c, s, fmt.Errorf("the guest has Compose 2.26, which does not know %s: remove it", attribute)
-	case c.Image == "" || c.PullPolicy == types.PullPolicyBuild || c.PullPolicy == types.PullPolicyNever:
-		return c, s, errors.New("the guest does not build images: push the image to a registry, name it in image, and set no pull_policy")
+	case c.Image == "":
+		return c, s, errors.New("the guest does not build images: push the image to a registry, and name it in image")
+	case c.PullPolicy == types.PullPolicyBuild || c.PullPolicy == types.PullPolicyNever:
+		return c, s, fmt.Errorf("the guest must pull the image: push it to a registry, and remove pull_policy: %s", c.PullPolicy)
 	case !platformPattern.MatchString(c.Platform):
 		return c, s, fmt.Errorf("invalid platform %q: use a value such as linux/amd64", c.Platform)
 	case c.Build != nil:
@@ -142,6 +144,7 @@ func (p *Project) isOneShot(c *types.ServiceConfig) bool {
 
 func (p *Project) addPorts(c *types.ServiceConfig) error {
 	if c.NetworkMode == "host" {
+		p.UsesHostNetwork = true
 		p.warnf("the service %s uses the guest's network, so its ports are not listed", c.Name)
 	}
 	for _, port := range c.Ports {

@@ -181,6 +181,11 @@ func (p *project) update(t testing.TB) {
 	require.Equal(t, "/site/new second", p.in(t, "miniflux", "echo /site/* $(cat /site/new/index.html)"))
 	require.Contains(t, p.in(t, "miniflux", "cat /etc/miniflux.conf"), "=62")
 	require.Equal(t, db, p.containers(t, "db"))
+	require.Regexp(t, `(?s)project/data has changed in the guest.*miniflux unchanged`, p.deploy(t))
+
+	p.ssh(t, "rm -r /srv/compose/project/site")
+	require.Contains(t, p.deploy(t), "miniflux started")
+	require.Equal(t, "second", p.in(t, "miniflux", "cat /site/new/index.html"))
 }
 
 func (p *project) mistypeATag(t testing.TB) {
@@ -232,7 +237,22 @@ func (p *project) drain(t testing.TB) {
 }
 
 func (p *project) pullAndResize(t testing.TB) {
-	p.deploy(t, "--pull", "--memory=1536Mi")
+	for _, h := range p.hosts {
+		h.offer(t, `"capacity": {"guests": 1}`)
+	}
+	current, _ := p.placement()
+	stuck := p.Command(t.Context(), "infra", "deploy", "--pull", "--memory=1536Mi", "--bidder="+current.Account.DID)
+	stuck.Dir = p.dir
+	require.NoError(t, stuck.Start())
+	eventually(t, "the move waits for room", func() error {
+		if p.Get("infra/miniflux", ".status.replacements[0].uid") == "" {
+			return errors.New("no move has begun")
+		}
+		return nil
+	})
+	require.NoError(t, stuck.Process.Signal(os.Interrupt))
+	require.Error(t, stuck.Wait())
+	p.deploy(t, "--stop-first")
 	p.awaitGuest(t)
 	require.Equal(t, "second", p.in(t, "db", "echo $BUILD"))
 	require.Equal(t, "1536Mi", p.guest.Spec.Resources.Memory.String())

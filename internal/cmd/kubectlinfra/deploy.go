@@ -125,6 +125,8 @@ type deployment struct {
 	secret map[string][]byte
 	// backupToRestore is the backup from before the update that a rollback undoes, or "".
 	backupToRestore string
+	// applied is true if the guest has applied the revision in this run. canRollBack is true if an earlier one has worked.
+	applied, canRollBack bool
 }
 
 func (r *deployment) run(ctx context.Context) error {
@@ -141,6 +143,7 @@ func (r *deployment) run(ctx context.Context) error {
 	if err := r.pack(ctx); err != nil {
 		return err
 	}
+	r.warnOfUnusedPorts(wanted)
 	switch {
 	case r.dryRun != dryRunNone:
 		return r.preview(ctx, wanted)
@@ -220,10 +223,8 @@ func (r *deployment) pack(ctx context.Context) (err error) {
 		var old *compose.Bundle
 		if old, credentials, err = compose.FromSecret(r.stored.Secret.Data); err == nil { // A damaged archive is replaced.
 			settings = old.Settings
-			// Many projects are in a directory with a name such as docker.
-			if r.project != nil && r.cmd.Flags().NArg() == 0 && !r.project.Resembles(old) {
-				return fmt.Errorf("the project %s has other services (%s): choose a new name with kubectl infra deploy NAME, "+
-					"or replace them with kubectl infra deploy %[1]s", r.Name, printable.Truncate(strings.Join(old.Services, ", "), 200))
+			if err := r.checkSuccessor(old); err != nil {
+				return err
 			}
 		}
 	}
@@ -250,6 +251,21 @@ func (r *deployment) pack(ctx context.Context) (err error) {
 		r.secret = r.bundle.Secret(credentials)
 	}
 	return err
+}
+
+// checkSuccessor refuses a project that would probably replace the deployed one by mistake.
+func (r *deployment) checkSuccessor(old *compose.Bundle) error {
+	list := func(names []string) string { return printable.Truncate(strings.Join(names, ", "), 200) }
+	switch {
+	case r.project == nil:
+	case r.cmd.Flags().NArg() == 0 && !r.project.Resembles(old): // Many projects are in a directory with a name such as docker.
+		return fmt.Errorf("the project %s has other services (%s): choose a new name with kubectl infra deploy NAME, "+
+			"or replace them with kubectl infra deploy %[1]s", r.Name, list(old.Services))
+	case len(r.EnvFiles) == 0 && len(r.project.LostVariables(old)) > 0:
+		return fmt.Errorf("the deployed project has values for %s, which are not set now: restore .env, or to do without them, pass an empty file to --env-file",
+			list(r.project.LostVariables(old)))
+	}
+	return nil
 }
 
 func (r *deployment) readCredentials() (none compose.Credentials, _ error) {

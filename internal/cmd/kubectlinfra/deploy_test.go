@@ -51,7 +51,18 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	require.Equal(t, v1alpha1.SecretReference{Namespace: "default", Name: "blog-compose"}, first.Spec.Secrets[0].SecretRef)
 	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run")...).out, "blog unchanged (dry run)")
 
+	env := filepath.Join(filepath.Dir(file), ".env")
+	require.NoError(t, os.WriteFile(env, []byte("KEY=value"), 0o600))
+	write(`web: {image: nginx, environment: {KEY: "${KEY}"}}`)
+	apply("")
+	require.NoError(t, os.Remove(env))
+	p.refuses(t, "has values for KEY, which are not set now", deploy)
+
 	write(`web: {image: nginx, volumes: ["/srv/new:/a"]}`)
+	p.change(t, "blog", func(o *v1alpha1.Infra) {
+		o.Spec.Routes = []v1alpha1.Route{{Host: "blog.localhost", Contract: "guest", Port: 80}}
+	})
+	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run")...).err, "blog.localhost leads to port 80, which no service publishes")
 	second := apply("--cpu 2").Spec.Contracts[0]
 	require.Equal(t, []string{"/srv/compose", "/var/lib/docker/volumes", "/srv/old", "/srv/new"}, second.Data.Paths)
 	require.Equal(t, "2 2Gi", second.Resources.CPU.String()+" "+second.Resources.Memory.String())
@@ -60,13 +71,13 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	p.change(t, "blog", func(o *v1alpha1.Infra) { o.Spec.Contracts[0].PowerState = v1alpha1.PowerStopped })
 	write("web: {image: caddy}")
 	version := k.Run(t, "get", "secret/blog-compose", "-o", "jsonpath={.metadata.resourceVersion}")
-	p.refuses(t, "nothing was changed", deploy)
+	p.refuses(t, "nothing was changed: blog is stopped", deploy)
 	write("other: {image: caddy}")
 	p.refuses(t, "the project blog has other services (web)", deploy)
 	require.Equal(t, version, k.Run(t, "get", "secret/blog-compose", "-o", "jsonpath={.metadata.resourceVersion}"))
 
 	p.create(t, "plain", contracts("a")...)
-	p.refuses(t, "infra plain exists, but is not a running Compose project", deploy+" plain")
+	p.refuses(t, "infra plain exists, but is not a Compose project", deploy+" plain")
 	k.Run(t, "create", "secret", "generic", "taken-compose")
 	p.refuses(t, "the Secret default/taken-compose exists", deploy+" taken")
 }

@@ -22,6 +22,9 @@ var projectCheck = v1alpha1.Check{Exec: &v1alpha1.ExecCheck{Command: []string{co
 
 // infra returns the project's Infra with the changes that the flags and the project ask for.
 func (r *deployment) infra(ctx context.Context) (*client.Deployment, error) {
+	if i := slices.IndexFunc(r.ports, func(port string) bool { return strings.Contains(port, ":") }); i >= 0 {
+		return nil, usage(r.cmd, "invalid --port %q: specify only the port that the service publishes, which is 8080 in \"8080:80\"", r.ports[i])
+	}
 	ports, err := client.ParsePorts(r.ports)
 	if err != nil {
 		return nil, usage(r.cmd, "invalid --port %v", err)
@@ -29,11 +32,6 @@ func (r *deployment) infra(ctx context.Context) (*client.Deployment, error) {
 	guest, err := r.guest(r.cmd, r.factory, r.Streams)
 	if err != nil {
 		return nil, err
-	}
-	for _, port := range ports {
-		if r.project != nil && !slices.ContainsFunc(r.project.Ports, func(p compose.Port) bool { return p.Number == port.Port && !p.Loopback }) {
-			r.warn("--port %d: no service publishes that port beyond the loopback interface; in \"8080:80\", the guest's port is 8080", port.Port)
-		}
 	}
 	switch {
 	case r.stored.Infra == nil && r.rollback:
@@ -84,6 +82,23 @@ func (r *deployment) newInfra(ctx context.Context, guest client.GuestOptions, po
 		d.Meta.Labels = map[string]string{client.LabelProject: "true"}
 	}
 	return d, err
+}
+
+// warnOfUnusedPorts names the routes and the public ports that lead to no service.
+func (r *deployment) warnOfUnusedPorts(d *client.Deployment) {
+	if r.project == nil || r.project.UsesHostNetwork {
+		return
+	}
+	for _, port := range d.Declared(client.GuestContract).Ports {
+		if !slices.ContainsFunc(r.project.Ports, func(p compose.Port) bool { return p.Number == port.Port && !p.Loopback }) {
+			r.warn("port %d is public, but no service publishes it beyond the loopback interface: correct --port, which is 8080 for \"8080:80\"", port.Port)
+		}
+	}
+	for _, route := range d.Spec.Routes {
+		if route.Contract == client.GuestContract && !slices.ContainsFunc(r.project.Ports, func(p compose.Port) bool { return p.Number == route.Port }) {
+			r.warn("%s leads to port %d, which no service publishes: run kubectl infra expose %s PORT --host %[1]s", route.Host, route.Port, r.args())
+		}
+	}
 }
 
 // checkHosts returns an error if all the hosts that it can find offer only processes.
@@ -144,6 +159,8 @@ func (r *deployment) printOutcome(d *client.Deployment, sameProject bool) {
 		outcome = "created"
 	case r.rollback:
 		outcome = "rolled back"
+	case sameProject && r.applied:
+		outcome = "started"
 	case sameProject && equality.Semantic.DeepEqual(d.Spec.Contracts, r.stored.Infra.Spec.Contracts):
 		outcome = "unchanged"
 	}
@@ -167,8 +184,8 @@ func (r *deployment) printOutcome(d *client.Deployment, sameProject bool) {
 	if len(private) == 1 {
 		port = fmt.Sprint(private[0])
 	}
-	fmt.Fprintf(r.hints(), "To give a port a name, run: kubectl infra expose %s %s\n", r.args(), port)
 	fmt.Fprintf(r.hints(), "To open it at localhost:8080, run: kubectl infra ssh %s -N -L 8080:localhost:%s\n", r.args(), port)
+	fmt.Fprintf(r.hints(), "To give it an HTTPS name, run: kubectl infra expose %s %s --host app.example.net\n", r.args(), port)
 }
 
 // projectPortAddresses returns the names and public addresses of a port of the guest.

@@ -64,22 +64,22 @@ func (r *deployment) awaitStart(ctx context.Context, d *client.Deployment) (*cli
 
 // update applies the project in place, and then moves it if the contract requires that.
 func (r *deployment) update(ctx context.Context, wanted *v1alpha1.Contract) error {
-	guest, err := r.options.Contracts.CheckUpdate(ctx, r.stored.Guest())
-	if err != nil {
-		return err
-	}
 	g := r.stored.Guest()
-	if guest == nil {
+	guest, err := r.options.Contracts.CheckUpdate(ctx, g)
+	moving := errors.Is(err, client.ErrMoving) && r.stored.Has(r.secret) // An earlier run may have begun the move.
+	switch {
+	case moving:
+		err = nil
+	case err != nil:
+		return err
+	case guest == nil:
 		if g.Deployment, err = r.save(ctx, wanted); err == nil {
 			g.Deployment, err = r.updateBeforeStart(ctx, g, wanted)
 		}
-	} else {
-		err = loggedIn(ctx, r.client, g, func(l *sshLogin) (err error) {
-			g.Deployment, err = r.updateInPlace(ctx, l, guest, wanted)
-			return err
-		})
+	default:
+		g.Deployment, err = r.updateInPlace(ctx, guest, wanted)
 	}
-	if err == nil && !equality.Semantic.DeepEqual(g.Deployment.Declared(g.Contract), wanted) {
+	if err == nil && (moving || !equality.Semantic.DeepEqual(g.Deployment.Declared(g.Contract), wanted)) {
 		g.Deployment, err = r.reshape(ctx, g, wanted)
 	}
 	if err != nil {
@@ -122,9 +122,18 @@ func (r *deployment) save(ctx context.Context, wanted *v1alpha1.Contract) (*clie
 	return d, nil
 }
 
-func (r *deployment) updateInPlace(ctx context.Context, l *sshLogin, guest *v1alpha1.ComputeContract, wanted *v1alpha1.Contract) (*client.Deployment, error) {
-	unchanged, silent := r.stored.Has(r.secret), Streams{Out: io.Discard, Err: io.Discard}
-	if unchanged && silent.runInProject(ctx, l, false, "check", r.bundle.Revision()) == nil {
+// works reports whether the guest runs the revision, and repeats the warnings about it.
+func (r *deployment) works(ctx context.Context) bool {
+	return loggedIn(ctx, r.client, r.stored.Guest(), func(l *sshLogin) error {
+		warnings, err := r.capture(ctx, l, "check", r.bundle.Revision())
+		fmt.Fprint(r.Err, string(warnings))
+		return err
+	}) == nil
+}
+
+func (r *deployment) updateInPlace(ctx context.Context, guest *v1alpha1.ComputeContract, wanted *v1alpha1.Contract) (*client.Deployment, error) {
+	unchanged := r.stored.Has(r.secret)
+	if unchanged && r.works(ctx) {
 		return r.save(ctx, wanted)
 	}
 	backup, err := r.client.Backup(ctx, r.stored.Guest(), false, r.options)
@@ -132,7 +141,7 @@ func (r *deployment) updateInPlace(ctx context.Context, l *sshLogin, guest *v1al
 		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
 	r.steps.show("Backed up as " + client.ShortID(backup.ID))
-	// The backup can take longer than a certificate lasts, and a move may have begun meanwhile.
+	// A move may have begun during the backup.
 	d, err := r.client.Deployment(ctx, r.stored.Infra.Target)
 	if err != nil {
 		return nil, err
@@ -141,10 +150,12 @@ func (r *deployment) updateInPlace(ctx context.Context, l *sshLogin, guest *v1al
 	if _, err := r.options.Contracts.CheckUpdate(ctx, g); err != nil {
 		return nil, err
 	}
-	err = loggedIn(ctx, r.client, g, func(l *sshLogin) (err error) {
-		if _, err := r.capture(ctx, l, "mark", backup.ID); err != nil {
+	err = loggedIn(ctx, r.client, g, func(l *sshLogin) error {
+		good, err := r.capture(ctx, l, "mark", backup.ID)
+		if err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
+		r.canRollBack = len(good) > 0 && !r.rollback && strings.TrimSpace(string(good)) != r.bundle.Revision()
 		if unchanged {
 			if _, err := r.capture(ctx, l, "again"); err != nil {
 				return err
@@ -187,6 +198,7 @@ func (r *deployment) capture(ctx context.Context, l *sshLogin, args ...string) (
 
 // awaitRevision shows the guest's output, without the environment's values, until the revision works or fails.
 func (r *deployment) awaitRevision(ctx context.Context, l *sshLogin, d *client.Deployment) error {
+	r.applied = true
 	var held bytes.Buffer
 	to := r.Err
 	if r.quiet {
@@ -203,12 +215,12 @@ func (r *deployment) awaitRevision(ctx context.Context, l *sshLogin, d *client.D
 	}
 	fmt.Fprint(r.Err, held.String())
 	advice := "Correct the project, and deploy it again."
-	if r.stored.Infra != nil && !r.rollback {
+	if r.canRollBack {
 		advice = "Correct the project and deploy it again, or run: kubectl infra deploy " + r.args() + " --rollback"
 	}
 	switch ended.code {
 	case compose.ExitUnchanged:
-		return fmt.Errorf("the guest cannot apply the project, so it has changed no container; for a private image, use --registry-auth\n%s", advice)
+		return fmt.Errorf("the guest cannot apply the project, so it has changed no container; if the registry has denied access, use --registry-auth\n%s", advice)
 	case compose.ExitFailed:
 		return fmt.Errorf("the project does not work; to see more, run: kubectl infra compose %s logs\n%s", r.args(), advice)
 	case compose.ExitNotDelivered:

@@ -103,7 +103,8 @@ func describeProvider(r *report, warning *provider.Warning) {
 	case warning.Reason == container.ReasonSharedKernel:
 		r.line("Guests", "run as containers, which share this machine's kernel")
 	case warning.Reason == qemu.ReasonEmulated:
-		r.line("QEMU", "works without KVM%s", warningLines(warning.Message))
+		r.line("QEMU", "works without KVM%s", warningLines(warning.Message+
+			". For fast guests that share this machine's kernel, set offer.provider to container in the configuration"))
 	default:
 		r.line("QEMU", "works with KVM%s", warningLines(warning.Message))
 	}

@@ -168,6 +168,10 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 				owner := v1alpha1.ControllerOf(d.Contract)
 				no, hopeless = "it cannot start guests now"+reasonOf(offering.Unavailable), hopeless && owner != nil && owner.Kind == "EphemeralInfra"
 			}
+			if no == "" && did == d.a.DID {
+				no, hopeless = "your own offer has not bid, probably because it has no room: see kubectl infra host, and ask for a smaller guest, "+
+					"delete a guest, or raise the offer's capacity", false
+			}
 			if no == "" {
 				no, hopeless = "it has not bid: it may be out of capacity, or may not accept requests from "+d.a.DID, false
 			}
