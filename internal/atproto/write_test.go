@@ -49,6 +49,9 @@ func TestSwapInTheBody(t *testing.T) {
 		if got := string(body["swapRecord"]); got != tc.want {
 			t.Errorf("put %+v sends swapRecord %q, want %q", tc.swap, got, tc.want)
 		}
+		if got := string(body["validate"]); got != "false" {
+			t.Errorf("put sends validate %q, want false", got)
+		}
 		if tc.swap == (Swap{}) {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/bluesky-social/indigo/atproto/identity"
 	"github.com/bluesky-social/indigo/atproto/syntax"
+	"github.com/stretchr/testify/require"
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -68,4 +69,16 @@ func TestAccountThatMoved(t *testing.T) {
 	clk.Step(2 * resolveEvery)
 	obj.Spec.PDS = "https://new.example"
 	check("https://new.example", 2)
+}
+
+// A host such as bsky.social accepts logins, but only the PDS in the DID document serves the repository.
+func TestAFailedReadNamesBothPDSes(t *testing.T) {
+	m := New(Config{Hub: &failing{}, Identities: &directory{pds: "https://real.example"}, Budgets: budget.NewRegistry(budget.Options{})})
+	defer m.shutDown()
+	k, obj := key{"ws", "a"}, named("ws", "a")
+	obj.Spec.DID, obj.Spec.PDS = "did:plc:alicealicealicealicealic", "https://entryway.example"
+	r := m.repoFor(k)
+	require.NoError(t, m.resolveOnce(t.Context(), k, r, obj))
+	conditions{list: &obj.Status.Conditions}.reachable(r, repostore.RepoState{Err: atproto.ErrUnauthorized}, true)
+	require.Regexp(t, `https://entryway\.example.*https://real\.example: remove or correct spec\.pds`, obj.Status.Conditions[0].Message)
 }
