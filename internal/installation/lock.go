@@ -48,7 +48,8 @@ func AcquireLock(dir string) (*Lock, error) {
 
 // Release unlocks the data directory.
 func (l *Lock) Release() error {
-	if err := l.file.Close(); err != nil {
+	// Closing is not enough, because a child that has not called exec yet shares the lock.
+	if err := errors.Join(syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN), l.file.Close()); err != nil {
 		return fmt.Errorf("releasing the data directory: %w", err)
 	}
 	return nil

@@ -2,6 +2,7 @@ package kubectlinfra
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -67,6 +68,9 @@ func (m *dataCommand) complete(cmd *cobra.Command, f *factory, run dataOperation
 		defer cancel()
 		if err = run(ctx, c, g, o); err != nil && cmd.Context().Err() != nil {
 			return &exit{code: interrupted, err: err}
+		}
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
+			return fmt.Errorf("timed out after %s, before the API server answered: the operation may have begun", m.timeout)
 		}
 		return err
 	}
