@@ -110,7 +110,7 @@ func readOffer(ctx context.Context, repo *atproto.Client) (*Offer, error) {
 	}
 	summary.Platforms = printable.Truncate(strings.Join(sets.List(platforms), ","), 100)
 	summary.OnlyProcesses = !slices.ContainsFunc(o.Images, func(image *socialweb.MarketOffering_Image) bool {
-		return ptr.Deref(image.Isolation, "") != "process"
+		return ptr.Deref(image.Isolation, "") != market.IsolationProcess
 	})
 	if o.Region != nil {
 		summary.Region = printable.Quote(*o.Region)

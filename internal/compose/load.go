@@ -94,9 +94,8 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warningHook{p}}})
 
 	// As in Compose, the first .env can name the files, and the second is the one beside them.
-	options, err := cli.NewProjectOptions(o.Files, //nolint:gocritic // as above
-		cli.WithOsEnv, cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv,
-		cli.WithConfigFileEnv, cli.WithDefaultConfigPath, cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv,
+	options, err := cli.NewProjectOptions(o.Files, cli.WithOsEnv, cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv,
+		cli.WithConfigFileEnv, cli.WithDefaultConfigPath, cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv, //nolint:gocritic // as above
 		cli.WithDefaultProfiles(o.Profiles...), cli.WithName(loader.NormalizeProjectName(o.Name)),
 		cli.WithResolvedPaths(false), cli.WithLoadOptions(p.configureLoader))
 	if err != nil {

@@ -15,10 +15,6 @@ import (
 // valid.
 const confirmationTerm = time.Minute
 
-func (r result) unreachable() bool {
-	return r.condition(v1alpha1.ConditionGuestReachable, metav1.ConditionFalse) != nil
-}
-
 // unreachableDeadline returns when the contract's unreachable guest is due for replacement. It
 // returns zero unless both the deployment and the contract have opted in.
 func (s step) unreachableDeadline() time.Time {

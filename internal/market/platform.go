@@ -14,6 +14,9 @@ import (
 // AnyIsolation is the isolation of an rfp that requires none.
 const AnyIsolation = "any"
 
+// IsolationProcess is the isolation of a guest that shares the network of its host, and cannot run containers.
+const IsolationProcess = "process"
+
 // platformWord matches the values that may appear in a status or on a terminal.
 var platformWord = regexp.MustCompile(`^[a-z0-9_-]{1,32}$`)
 

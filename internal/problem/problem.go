@@ -19,7 +19,10 @@ import (
 type Severity = fault.Severity
 
 // These are the severities.
-const Critical, Warning = fault.Critical, fault.Warning
+const (
+	Critical = fault.Critical
+	Warning  = fault.Warning
+)
 
 // Reasons that no condition has.
 const (

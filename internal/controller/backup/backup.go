@@ -169,7 +169,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	defer p.closeWriter(ctx, w)
 	options := transfer.BackupOptions{
 		Paths: spec.Paths, Exclude: spec.Exclude, MaxSize: spec.SizeLimit(), MaxPause: spec.MaxPause(), Fence: kind == repository.Final,
-		Shutdown: p.task == taskFinish && p.c.Spec.DataRole == v1alpha1.DataActive && !discarded(p.c),
+		Shutdown: p.endsServingGuest(),
 		Progress: p.progress(ctx, v1alpha1.OperationBackup),
 	}
 	var dropped []string
@@ -221,6 +221,11 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	p.reportBackup(s, result)
 	p.reportIgnoredExclude(ctx)
 	return s, result, nil
+}
+
+// endsServingGuest reports whether the pass takes the last backup of a guest whose data is still wanted.
+func (p *pass) endsServingGuest() bool {
+	return p.task == taskFinish && p.c.Spec.DataRole == v1alpha1.DataActive && !discarded(p.c)
 }
 
 // reportIgnoredExclude reports that a good backup also contains the excluded files, because the agent is too old.

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"k8s.io/client-go/tools/cache"
 	"slices"
 	"sync"
 	"time"
+
+	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"

@@ -151,7 +151,8 @@ func (s *control[C]) open(ctx context.Context, c *v1alpha1.ComputeContract, dial
 	}
 	// The delay also follows a success, because a guest can end each connection at once.
 	s.retryAt = began.Add(min(max(began.Sub(s.troubledSince)/16, time.Second), MaxLoginDelay))
-	if s.err = cmp.Or(err, client.ErrUnreachable); err != nil {
+	s.err = cmp.Or(err, client.ErrUnreachable)
+	if err != nil {
 		klog.FromContext(ctx).V(2).Info("Failed to log in to the guest", "err", err)
 		return none, err
 	}

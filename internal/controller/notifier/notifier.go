@@ -101,7 +101,7 @@ func (n *Notifier) Run(ctx context.Context) error {
 		informer.AwaitAnswer(ctx)
 	}
 	if ctx.Err() != nil {
-		return nil //nolint:nilerr // the process stops
+		return nil
 	}
 	if n.config.Receivers.URLFile != "" {
 		n.resume(n.workspace().Repos)

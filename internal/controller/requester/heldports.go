@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // portHeld is why a bid must wait for the end of the guest that the contract replaces.
@@ -21,7 +21,7 @@ func (r *contractReconciler) observeHeldPorts(ctx context.Context, c *v1alpha1.C
 	for i := range others {
 		old := &others[i]
 		predecessor := old.UID != c.UID && old.Spec.Backup != nil && old.Spec.Backup.Repository == c.Spec.Backup.Repository
-		sharesNetwork := old.Status.Platform != nil && old.Status.Platform.Isolation == provider.IsolationProcess
+		sharesNetwork := old.Status.Platform != nil && old.Status.Platform.Isolation == market.IsolationProcess
 		samePort := slices.ContainsFunc(old.Spec.Ports, func(held v1alpha1.ContractPort) bool {
 			return slices.ContainsFunc(c.Spec.Ports, func(p v1alpha1.ContractPort) bool { return p.Port == held.Port })
 		})

@@ -56,7 +56,7 @@ func TestMain(m *testing.M) {
 func workload(t *testing.T, dir string) v1alpha1.Workload {
 	t.Helper()
 	debian.Do(func() {
-		shared, err := os.MkdirTemp("", "container-image-")
+		shared, err := os.MkdirTemp("", "container-image-") //nolint:usetesting // later tests use it too
 		require.NoError(t, err)
 		var digest string
 		debian.source, digest = source(t, bin("machine/cloud.qcow2"))

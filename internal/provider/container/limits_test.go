@@ -51,7 +51,7 @@ print(threading.active_count(), flush=True); os._exit(0)'`))
 		require.NoError(t, err)
 		require.InDelta(t, 2000, started, 48)
 	})
-	t.Run("the limits are not the guest's to change", func(t *testing.T) {
+	t.Run("the limits are not the guest's to change", func(*testing.T) {
 		for _, file := range []string{"memory.max", "cpu.max", "pids.max", "cgroup.max.descendants"} {
 			r.sh("! echo max >/sys/fs/cgroup/" + file)
 		}

@@ -2,9 +2,10 @@ package supervisor
 
 import (
 	"context"
-	agent "socialweb.computer/infra-apiserver/internal/guest"
 	"syscall"
 	"time"
+
+	agent "socialweb.computer/infra-apiserver/internal/guest"
 )
 
 // Runner is a Kind with background work.

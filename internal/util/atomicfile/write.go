@@ -79,5 +79,5 @@ func Target(path string) (string, error) {
 		}
 		path = target
 	}
-	return path, nil
+	return path, nil //nolint:nilerr // a path that is no link is its own target
 }

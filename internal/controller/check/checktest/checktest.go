@@ -101,7 +101,7 @@ func respond(w http.ResponseWriter, r *http.Request) {
 	}
 	switch r.URL.Path {
 	case "/redirect":
-		http.Redirect(w, r, r.URL.RawQuery, http.StatusFound)
+		http.Redirect(w, r, r.URL.RawQuery, http.StatusFound) //nolint:gosec // the test chooses the target
 	case "/loop":
 		http.Redirect(w, r, "/loop", http.StatusFound)
 	case "/cookie":

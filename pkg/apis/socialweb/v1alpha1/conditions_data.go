@@ -96,7 +96,7 @@ const (
 	AnnotationForceMove = "infra.socialweb.computer/force-move"
 	// AnnotationReadSecret makes the controller read the guest's Secret now, instead of at its next poll. Each
 	// new value causes one read.
-	AnnotationReadSecret = "infra.socialweb.computer/read-secret" //nolint:gosec // it is not a credential
+	AnnotationReadSecret = "infra.socialweb.computer/read-secret"
 	// AnnotationSkipStopBackup stops the guest without a backup. Its value is the metadata.generation
 	// that requests the stop.
 	AnnotationSkipStopBackup = "infra.socialweb.computer/skip-stop-backup"

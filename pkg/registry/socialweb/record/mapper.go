@@ -3,7 +3,6 @@ package record
 import (
 	"errors"
 	"fmt"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -18,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
