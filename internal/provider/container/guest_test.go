@@ -94,6 +94,8 @@ func TestDebianBootsWithoutAFailedUnit(t *testing.T) {
 	const healthy = "systemctl is-system-running --wait || ! systemctl --failed"
 	require.Equal(t, "running", r.sh(healthy))
 	require.Contains(t, r.sh("cat /etc/resolv.conf"), "nameserver 192.168.127.1")
+	// Credentials require shared mounts, which systemd does not set up in a container.
+	require.Equal(t, "value", r.sh(`systemd-run --quiet --pipe -p DynamicUser=yes -p SetCredential=key:value sh -c 'cat $CREDENTIALS_DIRECTORY/key'`))
 	// needrestart evaluates its configuration as Perl, and matches these patterns against the names of units.
 	require.Equal(t, "exempt", r.sh(`perl -e 'do "/etc/needrestart/conf.d/infra-guest.conf";
 		"infra-guest.service" =~ /$_/ && !$nrconf{override_rc}{$_} and print "exempt" for keys %{$nrconf{override_rc}}'`))

@@ -74,7 +74,7 @@ func TestAGuestSeesNothingOfTheHostOrOfOtherGuests(t *testing.T) {
 	const name = "private-file"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o644))
 	second.sh("touch /root/" + name + " /run/" + name + " /dev/shm/" + name + "; systemd-run sleep 86399")
-	first.sh("touch /run/own-file")
+	first.sh("touch /run/own-file; mount -t tmpfs own-mount /mnt")
 	require.Equal(t, "/run/own-file", first.sh("find / -path /proc -prune -o -path /sys -prune -o '(' -name own-file -o -name "+name+" -o -type b ')' -print"))
 	first.sh("! pgrep -f 'sleep 8639[9]|infra-containe[r]'")
 	for _, refused := range []string{
@@ -99,6 +99,9 @@ func TestAGuestSeesNothingOfTheHostOrOfOtherGuests(t *testing.T) {
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	require.NoError(t, err)
 	require.NotContains(t, string(mounts), "infra-container")
+	helper, err := os.ReadFile(fmt.Sprint("/proc/", first.helper(), "/mountinfo"))
+	require.NoError(t, err)
+	require.NotContains(t, string(helper)+string(mounts), "own-mount")
 }
 
 // In this test, the guest connects only to a server that the test starts on the host's own address.
