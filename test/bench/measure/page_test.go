@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
@@ -29,17 +30,22 @@ func relaySection() *measure.Section {
 
 func TestReportUpdatesOnlyChosenRowsAndTheSummary(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "page.md")
-	require.NoError(t, os.WriteFile(path, []byte(page), 0o600))
+	const forUsers = "| A GET <!-- Relay: GET: one --> | 1ms | 1ms | 1.00 |\n"
+	root := t.TempDir()
+	require.NoError(t, os.CopyFS(root, fstest.MapFS{"docs/benchmarks.md": {Data: []byte(forUsers)}, "test/bench/README.md": {Data: []byte(page)}}))
+	path := filepath.Join(root, "docs", "benchmarks.md")
 	want := strings.NewReplacer(
 		"| 1ms | 1ms | 1.00 | ≤ 1.3: met |", "| 2ms | 1ms | 2.00 | ≤ 1.3: **missed** |",
 		"| old machine | 2 | None |", "| new machine | 2 | GET: one (2.00 > 1.3)<br>LIST (3.00 > 0.5) |",
 	).Replace(page)
 	for range 2 {
 		require.NoError(t, measure.Report(path, "new machine", relaySection()))
-		got, err := os.ReadFile(path)
+		got, err := os.ReadFile(filepath.Join(root, "test", "bench", "README.md"))
 		require.NoError(t, err)
 		require.Equal(t, want, string(got))
+		got, err = os.ReadFile(path)
+		require.NoError(t, err)
+		require.Equal(t, "| A GET <!-- Relay: GET: one --> | 2ms | 1ms | 2.00 |\n", string(got))
 	}
 }
 
