@@ -61,7 +61,7 @@ for deb in debs/*.deb; do
 done >$repository/Packages
 echo 'deb [trusted=yes] file:/opt/packages ./' >root/etc/apt/sources.list
 
-# Debian's Redis stands in for the image that the recipe pulls. Docker imports it at its first start.
+# Debian's Redis stands in for the image redis:8. Docker imports it at its first start.
 chroot redis /lib64/ld-linux-x86-64.so.2 --list /usr/bin/redis-server | grep -o ' /[^ ]*' | cut -c3- |
   tar -C redis --dereference --hard-dereference -cf root/opt/redis.tar usr/bin/redis-server lib64/ld-linux-x86-64.so.2 -T -
 mkdir root/etc/systemd/system/docker.service.d
