@@ -169,8 +169,8 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 				no, hopeless = "it cannot start guests now"+reasonOf(offering.Unavailable), hopeless && owner != nil && owner.Kind == "EphemeralInfra"
 			}
 			if no == "" && did == d.a.DID {
-				no, hopeless = "your own offer has not bid, probably because it has no room: see kubectl infra host, and ask for a smaller guest, "+
-					"delete a guest, or raise the offer's capacity", false
+				no, hopeless = "it has not bid: your own offer may be out of capacity (see kubectl infra host, and ask for a smaller guest), "+
+					"or may not list your account among its requesters", false
 			}
 			if no == "" {
 				no, hopeless = "it has not bid: it may be out of capacity, or may not accept requests from "+d.a.DID, false
