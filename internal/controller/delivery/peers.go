@@ -34,6 +34,22 @@ type peers []byte
 
 func (p peers) digest() string { return fmt.Sprintf("%x", sha256.Sum256(p)) }
 
+// interimDigest is stored instead of a digest while siblings are still being requested, so that the lists of a
+// growing deployment cost only two status writes for each guest. It matches no list.
+const interimDigest = "interim"
+
+// digestToStore returns the digest for the status of a guest that has received the list.
+func (p peers) digestToStore(siblings []*v1alpha1.ComputeContract) string {
+	if slices.ContainsFunc(siblings, awaitsGuest) {
+		return interimDigest
+	}
+	return p.digest()
+}
+
+func awaitsGuest(c *v1alpha1.ComputeContract) bool {
+	return c.Status.Receipt == nil && !c.Status.Phase.Finished()
+}
+
 // peersFor returns nil if the guest has its list, or needs none. The deployment may be nil.
 func (r *Reconciler) peersFor(m *memory, c *v1alpha1.ComputeContract, d *lifecycle.Deployment) item {
 	if d == nil {
@@ -95,7 +111,7 @@ func precedes(a, b *v1alpha1.ComputeContract) bool {
 func peersDelay(siblings []*v1alpha1.ComputeContract) time.Duration {
 	delay := peersWithin
 	for _, s := range siblings {
-		if s.Status.Receipt == nil && !s.Status.Phase.Finished() {
+		if awaitsGuest(s) {
 			delay += peersPerPending
 		}
 	}

@@ -1,11 +1,13 @@
 package delivery
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -31,6 +33,25 @@ func TestPeersAreDeliveredOnce(t *testing.T) {
 	w.db.Spec.Release = true
 	w.settle()
 	require.Equal(t, "web ssh web.example.com 22\n", w.web.peers)
+}
+
+func TestTheListsOfAGrowingDeploymentCostTwoWrites(t *testing.T) {
+	w := newWorld(t)
+	var siblings []*machine
+	for _, name := range []string{"a", "b", "c", "d"} {
+		w.d.Spec.Contracts = append(w.d.Spec.Contracts, v1alpha1.Contract{Name: name})
+		m := w.add(len(w.d.Spec.Contracts)-1, name, &w.d.Status.Requests)
+		m.Status.Receipt, m.Status.Endpoints = nil, []v1alpha1.ContractEndpoint{{Name: "ssh", Address: name + ".example.com", Port: 22}}
+		siblings = append(siblings, m)
+	}
+	stored := sets.New[string]()
+	for i, m := range siblings {
+		m.Status.Receipt = &v1alpha1.ContractReceipt{}
+		w.settle()
+		require.Equal(t, i+1, strings.Count(w.web.peers, "\n"), "every list is delivered")
+		stored.Insert(w.web.Status.Attempt.PeersDigest)
+	}
+	require.Equal(t, sets.New(interimDigest, peers(w.web.peers).digest()), stored)
 }
 
 func TestPeersListTheActiveGuestOfAMove(t *testing.T) {

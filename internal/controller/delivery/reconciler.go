@@ -138,7 +138,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k key) (requeueAt time.Time,
 	}
 	digest := c.Status.Attempt.PeersDigest
 	if last := m.attempts[v1alpha1.ConditionPeersCurrent]; last.outcome == delivered {
-		digest = last.item.(peers).digest()
+		digest = last.item.(peers).digestToStore(r.Guests(d))
 	}
 	return requeueAt, r.save(ctx, c, conditions, digest)
 }
