@@ -75,7 +75,7 @@ type Options struct {
 // NewOptions returns the defaults.
 func NewOptions() *Options {
 	o := &Options{
-		Recommended:      genericoptions.NewRecommendedOptions(EtcdPrefix, storageCodec{Codecs.LegacyCodec(storedVersions...)}),
+		Recommended:      genericoptions.NewRecommendedOptions(EtcdPrefix, newStorageCodec()),
 		Repos:            &RepoOptions{},
 		KCP:              NewKCPOptions(),
 		Quota:            NewQuotaOptions(),

@@ -6,11 +6,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/utils/lru"
 
+	"socialweb.computer/infra-apiserver/internal/util/typemeta"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
@@ -28,6 +28,8 @@ type Clients struct {
 	workspaces  bool
 	byWorkspace *lru.Cache // workspace → *workspaceClients
 }
+
+var socialwebCodecs, hostingCodecs = typemeta.ClientCodecs(scheme.Scheme), typemeta.ClientCodecs(hostingscheme.Scheme)
 
 // maxCachedClients limits how many workspaces have cached clients. An evicted client is cheap to recreate.
 const maxCachedClients = 4096
@@ -80,11 +82,11 @@ func (c *Clients) in(workspace string) (*workspaceClients, error) {
 	if made, ok := c.byWorkspace.Get(workspace); ok {
 		return made.(*workspaceClients), nil
 	}
-	ours, err := c.rest(workspace, v1alpha1.SchemeGroupVersion, scheme.Codecs.WithoutConversion())
+	ours, err := c.rest(workspace, v1alpha1.SchemeGroupVersion, socialwebCodecs)
 	if err != nil {
 		return nil, err
 	}
-	hosted, err := c.rest(workspace, hostingv1alpha1.SchemeGroupVersion, hostingscheme.Codecs.WithoutConversion())
+	hosted, err := c.rest(workspace, hostingv1alpha1.SchemeGroupVersion, hostingCodecs)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +97,7 @@ func (c *Clients) in(workspace string) (*workspaceClients, error) {
 
 // InformerClient returns a client that reads all workspaces and sets each object's namespace to its workspace.
 func (c *Clients) InformerClient() (versioned.Interface, error) {
-	r, err := c.informerREST(v1alpha1.SchemeGroupVersion, scheme.Codecs)
+	r, err := c.informerREST(v1alpha1.SchemeGroupVersion, socialwebCodecs)
 	if err != nil {
 		return nil, err
 	}
@@ -106,12 +108,12 @@ func (c *Clients) InformerClient() (versioned.Interface, error) {
 }
 
 // informerREST returns a client that reads all workspaces.
-func (c *Clients) informerREST(gv schema.GroupVersion, codecs serializer.CodecFactory) (rest.Interface, error) {
+func (c *Clients) informerREST(gv schema.GroupVersion, codecs runtime.NegotiatedSerializer) (rest.Interface, error) {
 	workspace := ""
 	if c.workspaces {
 		workspace = allWorkspaces
 	}
-	return c.rest(workspace, gv, namespacingCodecs{codecs.WithoutConversion()})
+	return c.rest(workspace, gv, namespacingCodecs{codecs})
 }
 
 // cachedReads disables streaming lists, so that the server answers an informer's list requests from

@@ -17,8 +17,6 @@ import (
 
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
-	hostingscheme "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/scheme"
 	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
@@ -54,9 +52,9 @@ func NewInformers(server, contracts *rest.Config, workspaces bool) (*Informers, 
 	}
 	i := &Informers{byResource: map[string]*Informer{}}
 	var errs [3]error
-	i.server, errs[0] = own.informerREST(v1alpha1.SchemeGroupVersion, scheme.Codecs)
-	i.contracts, errs[1] = other.informerREST(v1alpha1.SchemeGroupVersion, scheme.Codecs)
-	i.hosting, errs[2] = own.informerREST(hostingv1alpha1.SchemeGroupVersion, hostingscheme.Codecs)
+	i.server, errs[0] = own.informerREST(v1alpha1.SchemeGroupVersion, socialwebCodecs)
+	i.contracts, errs[1] = other.informerREST(v1alpha1.SchemeGroupVersion, socialwebCodecs)
+	i.hosting, errs[2] = own.informerREST(hostingv1alpha1.SchemeGroupVersion, hostingCodecs)
 	return i, errors.Join(errs[:]...)
 }
 
