@@ -159,10 +159,21 @@ func (h *Hub) followViews(ctx context.Context, add func(item)) error {
 				return fmt.Errorf("watch views: %w", err)
 			}
 			for _, e := range w.Events {
-				find(string(e.Kv.Key))
+				if !createdInSync(e) {
+					find(string(e.Kv.Key))
+				}
 			}
 		}
 	}
+}
+
+// createdInSync reports whether an event is the creation of a view that has nothing to publish.
+func createdInSync(e *clientv3.Event) bool {
+	if !e.IsCreate() {
+		return false
+	}
+	st, _, err := objectdb.OpenStamp(e.Kv.Value)
+	return err == nil && st.CreatedInSync
 }
 
 // publishOne writes the object's status to the record if the record has a different status. It then

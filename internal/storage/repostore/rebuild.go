@@ -142,15 +142,16 @@ func (r *rebuilder) nameOf(key atproto.Key) string {
 
 // presetInSync sets status.record.direction to InSync if the record already has the object's
 // status. Otherwise the publisher would need another transaction for each object to set the
-// direction.
-func (s *Store) presetInSync(obj runtime.Object, st objectdb.Stamp) error {
+// direction. It also marks the stamp, so that the publisher does not even read the new view.
+func (s *Store) presetInSync(obj runtime.Object, st *objectdb.Stamp) error {
 	if st.Invalid != "" {
 		return nil
 	}
-	ours, err := s.translate.RenderedStatus(objectdb.View{Stamp: st}, obj)
+	ours, err := s.translate.RenderedStatus(objectdb.View{Stamp: *st}, obj)
 	if err != nil || ours != st.Status {
 		return err
 	}
+	st.CreatedInSync = true
 	if rs := s.mapper.RecordStatus(obj); rs != nil {
 		rs.Direction = mapping.InSync
 		s.mapper.SetRecordStatus(obj, rs)
@@ -180,7 +181,7 @@ func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
 	if err != nil {
 		return err
 	}
-	if err := r.presetInSync(obj, st); err != nil {
+	if err := r.presetInSync(obj, &st); err != nil {
 		return err
 	}
 	also := []clientv3.Cmp{r.db.NotClosing(r.m.Workspace, r.m.Name, r.m.UID)}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
@@ -45,6 +46,29 @@ func TestRebuildGivesEachViewARevision(t *testing.T) {
 	if n := w.repo.count("prove"); n > 0 {
 		t.Errorf("got %d proofs, want 0", n)
 	}
+}
+
+func TestPublisherSkipsOnlyTheCreationOfARebuiltView(t *testing.T) {
+	w := newWorld(t)
+	for i := range rebuildMin {
+		w.repo.editExternally(recordKey(fmt.Sprint("r", i)), widgetRecord("x"))
+	}
+	r := w.replica("A")
+	_, err := r.list(r.ctx())
+	require.NoError(t, err)
+	require.NoError(t, r.setPhase(r.ctx(), "r0", "Changed"))
+
+	var skipped []bool
+	for events := range r.hub.db.Etcd.Watch(t.Context(), r.hub.db.Keys.Views()+"/", clientv3.WithPrefix(), clientv3.WithRev(1)) {
+		require.NoError(t, events.Err())
+		for _, e := range events.Events {
+			skipped = append(skipped, createdInSync(e))
+		}
+		if len(skipped) > rebuildMin {
+			break
+		}
+	}
+	require.Equal(t, append(slices.Repeat([]bool{true}, rebuildMin), false), skipped)
 }
 
 func TestStartListsAFewRecords(t *testing.T) {

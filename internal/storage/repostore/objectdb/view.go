@@ -80,6 +80,9 @@ type Stamp struct {
 	// Foreign was received. It shows whether the object's status has changed since then.
 	Foreign      json.RawMessage `json:"foreign,omitempty"`
 	ForeignShown string          `json:"foreignShown,omitempty"`
+	// CreatedInSync is true if the record had the object's status when the view was created. Later versions
+	// of the view may keep the value, and it says nothing about them.
+	CreatedInSync bool `json:"createdInSync,omitempty"`
 }
 
 // Bound reports whether the view is bound to a record.
