@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// The time between two measurements of a deployment's disks doubles within these limits while their size is
+	// The time between two measurements of a deployment's disks quadruples within these limits while their size is
 	// stable. The providers' guard against a full volume does not depend on these measurements.
 	usageInterval, maxUsageInterval = time.Minute, 16 * time.Minute
 	// usageDelay is the time between a change of a deployment's phase and the next measurement. The
@@ -68,7 +68,7 @@ func (r *Reconciler) reconcileUsage(ctx context.Context, k Key) (time.Time, erro
 		}
 	}
 	if !changed {
-		r.usageIntervals[k] = min(max(2*r.usageIntervals[k], usageInterval), maxUsageInterval)
+		r.usageIntervals[k] = min(4*max(r.usageIntervals[k], usageInterval), maxUsageInterval)
 		return r.clock.Now().Add(r.usageIntervals[k]), nil
 	}
 	delete(r.usageIntervals, k)

@@ -80,11 +80,11 @@ func TestStableDisksAreMeasuredLessOften(t *testing.T) {
 	cached := func(Key) *v1alpha1.ManagedDeployment { return api.stored }
 	r := NewReconciler(api, cached, nil, map[string]provider.Provider{"local": p}, "here", clocktesting.NewFakePassiveClock(now))
 	var minutes []float64
-	for _, gibibytes := range []int64{1, 1, 1, 1, 1, 1, 1, 2, 2} {
+	for _, gibibytes := range []int64{1, 1, 1, 1, 2, 2} {
 		p.usage = map[string]int64{"guest": gibibytes << 30}
 		next, err := r.reconcileUsage(t.Context(), Key{"default", "web"})
 		require.NoError(t, err)
 		minutes = append(minutes, next.Sub(now).Minutes())
 	}
-	require.Equal(t, []float64{1, 1, 2, 4, 8, 16, 16, 1, 1}, minutes)
+	require.Equal(t, []float64{1, 4, 16, 16, 1, 4}, minutes)
 }
