@@ -132,7 +132,8 @@ func (m *monitor) runCheck(ctx context.Context, i int, startingSince time.Time) 
 		m.publish(&m.checks[i], t.Result)
 		starting = starting && t.Verdict != Passing
 		if !starting && !errors.Is(err, errDisconnected) {
-			next = began.Add(seconds(cmp.Or(check.PeriodSeconds, defaultPeriodSeconds)))
+			// Attempts start on whole seconds, so that the process wakes up once for many of them.
+			next = began.Add(seconds(cmp.Or(check.PeriodSeconds, defaultPeriodSeconds)) + began.Round(time.Second).Sub(began))
 		}
 	}
 }

@@ -195,7 +195,9 @@ func (c *Client) Close() error {
 
 // keepAlive closes the connection when the guest stops answering keepalive requests.
 func (c *Client) keepAlive() {
-	timer := time.NewTimer(keepAlive)
+	// All connections send their requests at the same time, so that the process wakes up once for them.
+	untilNext := func() time.Duration { return time.Until(time.Now().Truncate(keepAlive).Add(keepAlive)) }
+	timer := time.NewTimer(untilNext())
 	defer timer.Stop()
 	answered := make(chan struct{})
 	for {
@@ -216,7 +218,7 @@ func (c *Client) keepAlive() {
 		case <-c.ended:
 			return
 		case <-answered:
-			timer.Reset(keepAlive)
+			timer.Reset(untilNext())
 		case <-timer.C:
 			_ = c.ssh.Close()
 			return
