@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/clientcmd"
@@ -31,6 +33,8 @@ const (
 	singleGuests, manyGuests, heldGuests = 11, 100, 1000
 	// restTime is how long the CPU use of an idle server is measured.
 	restTime = 60 * time.Second
+	// backoffTime is how long the hosting controller takes to find that the size of a disk is stable.
+	backoffTime = 5 * time.Minute
 )
 
 var guests []measure.Row
@@ -48,10 +52,10 @@ func BenchmarkGuests(b *testing.B) {
 	}
 	idle := e.idle(b)
 
-	var held measure.Times
+	var held, busy measure.Times
 	times := measure.Turns(b, 1, singleGuests,
 		func(ctx context.Context, i int) (time.Duration, error) {
-			begin, name := time.Now(), fmt.Sprintf("one-%d", i)
+			begin, before, name := time.Now(), machineCPU(b), fmt.Sprintf("one-%d", i)
 			if err := e.contracts(ctx, name, 1); err != nil {
 				return 0, err
 			}
@@ -60,7 +64,7 @@ func BenchmarkGuests(b *testing.B) {
 			}
 			answered := time.Since(begin)
 			err := e.held(ctx, name, 1)
-			held = append(held, time.Since(begin))
+			held, busy = append(held, time.Since(begin)), append(busy, machineCPU(b)-before)
 			return answered, err
 		},
 		measure.Timed(func(ctx context.Context, i int) error {
@@ -80,7 +84,8 @@ func BenchmarkGuests(b *testing.B) {
 	took := time.Since(begin)
 	row(measure.Row{
 		What: fmt.Sprintf("%d contracts requested at once, until all are held", manyGuests), Ours: measure.Round(took).String(), Theirs: "one: " + held.String(),
-		Ratio: took.Seconds() / held.Median().Seconds(), Goal: "≤ 30", Where: "each contract requires the same work, and all share two cores",
+		Ratio: took.Seconds() / held.Median().Seconds(), Goal: measure.NearFloor(held.Median(), busy.Mean()*manyGuests/time.Duration(runtime.NumCPU())),
+		Where: "the floor is the whole machine's CPU time for one contract, times the contracts, divided by the cores",
 	})
 	row(measure.Row{What: "CPU time of the server, its controllers and the embedded PDS per contract in that burst", Ours: measure.Round((e.cpu(b) - cpu) / manyGuests).String(), Theirs: "—", Goal: "—"})
 	if err := e.allow(b.Context(), 2*heldGuests); err != nil {
@@ -98,17 +103,13 @@ func BenchmarkGuests(b *testing.B) {
 		Theirs: fmt.Sprintf("of %d: %s", manyGuests, measure.Round(took/manyGuests)), Ratio: perContract.Seconds() / (took / manyGuests).Seconds(), Goal: "≤ 1.25",
 		Where: "a deeper repository tree, and the bidder's scans of its guests; the batches of progress and peer lists grow with the burst",
 	})
+	time.Sleep(backoffTime)
 	settled := e.idle(b)
+	share := (settled.cpu - idle.cpu).Seconds() / restTime.Seconds()
 	row(measure.Row{
-		What: fmt.Sprintf("Idle CPU time of the server and its controllers, with more than %d held guests", heldGuests), Ours: settled.cpu.String(), Theirs: "with none: " + idle.cpu.String(),
-		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Where: fmt.Sprintf("health probes during %s; PDS writes in that period: %.0f", restTime, settled.puts),
-	})
-	// An idle server uses more CPU time with guests than without them. Attribute the whole
-	// difference to the health probes, which gives an upper bound for their cost.
-	probing := (settled.cpu - idle.cpu).Seconds() / restTime.Seconds()
-	row(measure.Row{
-		What: fmt.Sprintf("CPU time of probing more than %d healthy guests", heldGuests), Ours: fmt.Sprintf("%.2f %% of a core", 100*probing), Theirs: "the budget: 3 %",
-		Ratio: probing / 0.03, Goal: "≤ 1", Where: "one TCP connection and one SSH banner per guest every 45 s",
+		What: fmt.Sprintf("CPU time of more than %d idle guests, above an empty server", heldGuests), Ours: fmt.Sprintf("%.2f %% of a core", 100*share), Theirs: "the budget: 1.2 %",
+		Ratio: share / 0.012, Goal: "≤ 1",
+		Where: fmt.Sprintf("one SSH banner per guest every 45 s. The minute contains no measurement of the disks, which follows every 16 minutes. The empty server uses %.2f %%; PDS writes: %.0f", 100*idle.cpu.Seconds()/restTime.Seconds(), settled.puts),
 	})
 }
 
@@ -278,6 +279,17 @@ func cpuOf(b *testing.B, pid int) time.Duration {
 		b.Fatal(err)
 	}
 	return time.Duration(user+system) * 10 * time.Millisecond // USER_HZ is 100
+}
+
+// machineCPU returns the time for which the machine's cores have been busy.
+func machineCPU(b *testing.B) time.Duration {
+	b.Helper()
+	stat, err := os.ReadFile("/proc/stat")
+	require.NoError(b, err)
+	var user, nice, system time.Duration
+	_, err = fmt.Sscanf(string(stat), "cpu %d %d %d", &user, &nice, &system)
+	require.NoError(b, err)
+	return (user + nice + system) * 10 * time.Millisecond
 }
 
 func guestsSection() *measure.Section {

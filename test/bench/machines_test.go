@@ -102,13 +102,18 @@ func warmPoolRows(b *testing.B) []measure.Row {
 	_, err := two.hosting.ComputeOffers().Patch(b.Context(), "bench", types.MergePatchType, []byte(`{"spec":{"warmPool":null}}`), metav1.PatchOptions{})
 	require.NoError(b, err)
 
+	protocol := newFloor(b, two)
+	defer protocol.unsubscribe()
+	floor := measure.Turns(b, 0, singleGuests, whenIdle(measure.Timed(protocol.replay)))[0]
+
 	row := func(what string, times measure.Times, goal, where string) measure.Row {
 		return measure.Row{
 			What: what, Ours: measure.Round(times.Median()).String(), Theirs: "a cold boot under bare QEMU: " + measure.Round(cold).String(),
 			Ratio: times.Median().Seconds() / cold.Seconds(), Goal: goal, Where: fmt.Sprintf("%s; the samples range from %s to %s", where, measure.Round(times.At(0)), measure.Round(times.At(1))),
 		}
 	}
-	rows := []measure.Row{row("Request to shell for a Debian machine from a warm pool, between two installations", shell, "≤ 0.03",
+	rows := []measure.Row{row("Request to shell for a Debian machine from a warm pool, between two installations", shell,
+		measure.NearFloor(cold, floor.Median(), shell.Median()-reachable.Median()), // Under emulation, OpenSSH takes seconds for a login.
 		fmt.Sprintf("%s for the market and the hand-over, and the rest for the login to OpenSSH", measure.Round(reachable.Median())))}
 	for j, c := range cloudConfigs {
 		rows = append(rows, row("The same, plus the time to apply a cloud-config with "+c.what, configured[j], "—", "The cloud-config is sent after the login"))

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,6 +14,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/clientv3util"
+	"go.uber.org/zap"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	oneprocess "socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
+	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
 const many = 10000
@@ -30,17 +44,17 @@ func BenchmarkMany(b *testing.B) {
 	e.benchMemory(b, empty)
 }
 
-// benchStart measures how long the server takes to start with an empty store. The baseline is one
-// export of the repository.
+// benchStart measures how long the server takes to start with an empty store. The baselines are one
+// export of the repository, and a restart with the filled store.
 func (e *env) benchStart(b *testing.B) {
 	b.Helper()
-	var ours, theirs, rebuilt times
+	var ours, theirs, rebuilt, stored, restarted times
 	for range 3 {
 		begin := time.Now()
 		if err := e.export(b.Context(), e.did()); err != nil {
 			b.Fatal(err)
 		}
-		theirs = append(theirs, time.Since(begin))
+		theirs, stored = append(theirs, time.Since(begin)), append(stored, bareTransactions(b))
 		if err := os.RemoveAll(filepath.Join(e.dir, "data")); err != nil {
 			b.Fatal(err)
 		}
@@ -48,18 +62,40 @@ func (e *env) benchStart(b *testing.B) {
 		e.run(b) // returns when the first consistent list succeeds
 		ours = append(ours, time.Since(begin))
 		rebuilt = append(rebuilt, e.resyncTime(b))
+		e.stop()
+		begin = time.Now()
+		e.run(b)
+		restarted = append(restarted, time.Since(begin))
 		if len(ours) < 3 {
 			e.stop()
 		}
 	}
 	add(b, result{
-		what: fmt.Sprintf("Views rebuilt from %d records", many), ours: rebuilt.String(), theirs: "one getRepo: " + theirs.String(), goal: "≤ 4",
+		what: fmt.Sprintf("Views rebuilt from %d records", many), ours: rebuilt.String(), theirs: "one getRepo: " + theirs.String(),
+		goal:  measure.NearFloor(theirs.median(), theirs.median(), stored.median()),
 		where: "validating, converting and encoding each record, decoding it in the watch cache, and one etcd transaction per object, which gives each object its own resourceVersion",
 	}, ratio(rebuilt.median(), theirs.median()))
 	add(b, result{
-		what: fmt.Sprintf("First start over %d records, to the first consistent list", many), ours: ours.String(), theirs: "one getRepo: " + theirs.String(), goal: "—",
+		what: fmt.Sprintf("First start over %d records, to the first consistent list", many), ours: ours.String(), theirs: "a restart: " + restarted.String(), goal: "≤ 2",
 		where: "starting the process, etcd, PDS session, certificates and API server; rebuilding the views; one full list",
-	}, ratio(ours.median(), theirs.median()))
+	}, ratio(ours.median(), restarted.median()))
+}
+
+// bareTransactions returns how long an empty etcd takes for one transaction per record, with a view and an identity.
+func bareTransactions(b *testing.B) time.Duration {
+	b.Helper()
+	etcd, err := oneprocess.StartEtcd(b.Context(), filepath.Join(b.TempDir(), "etcd"))
+	require.NoError(b, err)
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{etcd.Endpoint()}, Logger: zap.NewNop()})
+	require.NoError(b, err)
+	each, err := storeCall{n: many, callers: 128, do: func(ctx context.Context, c storeSide, i int) error {
+		view, identity := fmt.Sprint("/views/", i), fmt.Sprint("/uids/", i)
+		_, err := c.Txn(ctx).If(clientv3util.KeyMissing(view), clientv3util.KeyMissing(identity)).
+			Then(clientv3.OpPut(view, kibibyte), clientv3.OpPut(identity, view)).Commit()
+		return err
+	}}.each(b.Context(), storeSide{Client: client})
+	require.NoError(b, errors.Join(err, client.Close(), etcd.Close()))
+	return many * each
 }
 
 // resyncTime returns the duration of the first full resync, from the server's log.
@@ -106,9 +142,17 @@ func (e *env) benchList(b *testing.B) {
 	}, func(ctx context.Context, _ int) error {
 		return e.pages(ctx, func(page json.RawMessage) (int, error) { return bytes.Count(page, []byte(`"uri"`)), nil })
 	})
+	list, err := e.client.SocialwebV1alpha1().Infras().List(b.Context(), metav1.ListOptions{})
+	require.NoError(b, err)
+	data := mustJSON(b, list)
+	encoded, decoded := alternate(b, 5,
+		func(context.Context, int) error { return json.NewEncoder(io.Discard).Encode(list) },
+		func(context.Context, int) error { // as client-go does
+			return runtime.DecodeInto(scheme.Codecs.UniversalDeserializer(), data, &v1alpha1.InfraList{})
+		})
 	add(b, result{
-		what: fmt.Sprintf("Consistent LIST of %d objects", many), ours: ours.String(), theirs: "paging listRecords: " + theirs.String(), goal: "≤ 0.033 (30 times faster)",
-		where: "mostly JSON decoding in the client; the goal allows 2 µs per object, and encoding/json takes ten times as long",
+		what: fmt.Sprintf("Consistent LIST of %d objects", many), ours: ours.String(), theirs: "paging listRecords: " + theirs.String(),
+		goal: measure.NearFloor(theirs.median(), encoded.median(), decoded.median()), where: "encoding the list in the server, and decoding it in the client",
 	}, ratio(ours.median(), theirs.median()))
 	add(b, result{
 		what: fmt.Sprintf("The same without decoding: %d objects as bytes", many), ours: rawOurs.String(), theirs: "paging listRecords, undecoded: " + rawTheirs.String(), goal: "—",

@@ -54,11 +54,7 @@ func BenchmarkMarket(b *testing.B) {
 
 	var all calls
 	var traces []string
-	times := measure.Turns(b, 0, singleGuests, func(ctx context.Context, i int) (time.Duration, error) {
-		// Wait until both firehoses are idle. An idle PDS polls for new events once per idlePeriod.
-		// Each sample adds a different delay, so that the samples start at evenly spaced points of
-		// that period.
-		time.Sleep(2*idlePeriod + time.Duration(i)*idlePeriod/singleGuests)
+	times := measure.Turns(b, 0, singleGuests, whenIdle(func(ctx context.Context, i int) (time.Duration, error) {
 		two.link.take()
 		begin, name := time.Now(), fmt.Sprintf("one-%d", i)
 		if err := two.requester.requestShell(ctx, name); err != nil {
@@ -69,7 +65,8 @@ func BenchmarkMarket(b *testing.B) {
 		err := two.finish(ctx, name)
 		all = append(append(all, log...), two.link.take()...)
 		return took, err
-	}, measure.Timed(floor.replay))
+	}), whenIdle(measure.Timed(floor.replay)))
+	floor.unsubscribe()
 	if testing.Verbose() {
 		b.Log(len(traces), "traces, as start+duration in milliseconds:")
 		for _, trace := range traces {
@@ -78,8 +75,8 @@ func BenchmarkMarket(b *testing.B) {
 	}
 	row(measure.Row{
 		What: "Request to shell, with idle PDSes", Ours: times[0].String(), Theirs: "the floor: " + times[1].String(),
-		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1.5",
-		Where: "an idle reference PDS announces the rfp up to a second late, and a bidder cannot poll for a record that it does not expect",
+		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1.25",
+		Where: "the protocol's calls, the status writes between them, and the wait for the PDS to announce the rfp",
 	})
 	for _, r := range costRows("", all, singleGuests) {
 		row(r)
@@ -101,6 +98,15 @@ func BenchmarkMarket(b *testing.B) {
 	row(measure.Row{What: "CPU time of both installations per guest in that burst, until its deletion", Ours: measure.Round((two.cpu(b) - cpu) / manyGuests).String(), Theirs: "—", Goal: "—"})
 	for _, r := range costRows(" in that burst", two.link.take(), manyGuests) {
 		row(r)
+	}
+}
+
+// whenIdle delays a side until both firehoses are idle. Each sample adds a different delay, so that the samples
+// start at evenly spaced points of idlePeriod.
+func whenIdle(side measure.Side) measure.Side {
+	return func(ctx context.Context, i int) (time.Duration, error) {
+		time.Sleep(2*idlePeriod + time.Duration(i)*idlePeriod/singleGuests)
+		return side(ctx, i)
 	}
 }
 
@@ -144,6 +150,9 @@ type floor struct {
 	// records contains a real record of each collection.
 	records  map[string]map[string]any
 	provider *supervisor.Provider
+	// announced waits for an event of the requester's PDS that contains a text.
+	announced   func(text string) time.Time
+	unsubscribe func()
 }
 
 func newFloor(b *testing.B, two *twoInstallations) *floor {
@@ -160,13 +169,14 @@ func newFloor(b *testing.B, two *twoInstallations) *floor {
 		require.NotEmpty(b, page.Records, name)
 		f.records[name] = page.Records[0].Value
 	}
+	f.announced, f.unsubscribe = two.requester.subscribe(b)
 	f.requester.Put(b, lexicons.MarketExecutor, "self", map[string]any{"$type": lexicons.MarketExecutor})
 	require.NoError(b, f.replay(b.Context(), singleGuests)) // opens the sessions
 	return f
 }
 
 // replay makes the PDS calls that docs/reference/market.md describes, one after another. It also starts a
-// guest and logs in once.
+// guest and logs in once. It waits for the event of the rfp, because a bidder cannot poll for a record that it does not expect.
 func (f *floor) replay(ctx context.Context, i int) error {
 	rkey := strconv.Itoa(i)
 	put := func(c *testpds.Client, name, state string) func() error {
@@ -186,6 +196,13 @@ func (f *floor) replay(ctx context.Context, i int) error {
 	}
 	ours := f.servers[f.requester]
 	checkClaim := get(ours.URL, "/xrpc/com.atproto.repo.getRecord?"+url.Values{"repo": {f.requester.DID}, "collection": {lexicons.MarketExecutor}, "rkey": {"self"}}.Encode())
+	note := "the rfp of floor " + rkey
+	awaitRFP := func() error {
+		if f.announced(note).IsZero() {
+			return errors.New("the firehose has ended")
+		}
+		return nil
+	}
 	key, err := newKey()
 	if err != nil {
 		return err
@@ -193,7 +210,7 @@ func (f *floor) replay(ctx context.Context, i int) error {
 	var guest *provider.Guest
 	for _, step := range []func() error{
 		put(f.requester, lexicons.Infra, ""), checkClaim,
-		put(f.requester, lexicons.MarketRFP, ""), prove(f.requester, lexicons.MarketRFP),
+		put(f.requester, lexicons.MarketRFP, note), awaitRFP, prove(f.requester, lexicons.MarketRFP),
 		put(f.host, lexicons.MarketBid, ""), prove(f.host, lexicons.MarketBid), checkClaim,
 		put(f.requester, lexicons.MarketAward, ""), prove(f.requester, lexicons.MarketAward),
 		put(f.host, lexicons.MarketReceipt, "claimed"), get(ours.PLCURL, "/"+f.requester.DID), prove(f.requester, lexicons.MarketAward),
@@ -216,7 +233,7 @@ func marketSection() *measure.Section {
 		Title: measure.Market,
 		Intro: fmt.Sprintf("Measured on %s:\na requester and a host, each with its own API server, controller and reference PDS with rate limits. Every request to a PDS or\n"+
 			"to the did:plc directory is delayed by %s. Guests are local processes. The *floor* is the protocol's 14 necessary calls replayed in sequence,\n"+
-			"plus the provider's start and one login. Points and requests count both sides, from creation to deletion.", machine, linkDelay),
+			"plus the PDS's delay in announcing the rfp, the provider's start and one login. Points and requests count both sides, from creation to deletion.", machine, linkDelay),
 		Rows: marketRows,
 	}
 }

@@ -8,23 +8,38 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
+// BenchmarkGet also measures a GET that calls neither etcd nor the PDS. Only the API machinery and TLS take
+// time in such a request, so it is a part of the floor.
 func BenchmarkGet(b *testing.B) {
 	e := start(b, nil)
 	if _, err := e.put(b.Context(), "one", "one", ""); err != nil {
 		b.Fatal(err)
 	}
-	ours, theirs := alternate(b, 300, func(ctx context.Context, _ int) error {
-		_, err := e.client.SocialwebV1alpha1().Infras().Get(ctx, "one", metav1.GetOptions{})
-		return err
-	}, func(ctx context.Context, _ int) error {
-		return e.xrpc(ctx, http.MethodGet, fmt.Sprintf("com.atproto.repo.getRecord?repo=%s&collection=%s&rkey=one", e.did(), collection), nil, &struct{}{})
-	})
+	t := measure.Turns(b, 5, 300, measure.Timed(e.getOne("")), measure.Timed(e.getOne("0")), measure.Timed(e.getOneRecord))
+	ours, cached, theirs := t[0].Median(), t[1].Median(), t[2].Median()
 	add(b, result{
-		what: "GET of one object", ours: ours.String(), theirs: "raw getRecord: " + theirs.String(), goal: "≤ 1.3",
+		what: "GET of one object", ours: t[0].String(), theirs: "raw getRecord: " + t[2].String(), goal: measure.NearFloor(theirs, theirs, cached),
 		where: "the getRecord call plus the cost of a GET with resourceVersion=0, which cannot overlap",
-	}, ratio(ours.median(), theirs.median()))
+	}, ratio(ours, theirs))
+	add(b, result{
+		what: "GET with resourceVersion=0", ours: t[1].String(), theirs: "raw getRecord: " + t[2].String(), goal: "—",
+		where: "HTTP/2, TLS, authentication and JSON, without backend calls",
+	}, ratio(cached, theirs))
+}
+
+func (e *env) getOne(resourceVersion string) func(context.Context, int) error {
+	return func(ctx context.Context, _ int) error {
+		_, err := e.client.SocialwebV1alpha1().Infras().Get(ctx, "one", metav1.GetOptions{ResourceVersion: resourceVersion})
+		return err
+	}
+}
+
+func (e *env) getOneRecord(ctx context.Context, _ int) error {
+	return e.xrpc(ctx, http.MethodGet, fmt.Sprintf("com.atproto.repo.getRecord?repo=%s&collection=%s&rkey=one", e.did(), collection), nil, &struct{}{})
 }
 
 // BenchmarkGetBusy measures a GET while another record is written continuously, so that the
@@ -51,12 +66,7 @@ func BenchmarkGetBusy(b *testing.B) {
 		}
 		ended <- nil
 	}()
-	ours, theirs := alternate(b, 300, func(ctx context.Context, _ int) error {
-		_, err := e.client.SocialwebV1alpha1().Infras().Get(ctx, "one", metav1.GetOptions{})
-		return err
-	}, func(ctx context.Context, _ int) error {
-		return e.xrpc(ctx, http.MethodGet, fmt.Sprintf("com.atproto.repo.getRecord?repo=%s&collection=%s&rkey=one", e.did(), collection), nil, &struct{}{})
-	})
+	ours, theirs := alternate(b, 300, e.getOne(""), e.getOneRecord)
 	stop()
 	if err := <-ended; err != nil && ctx.Err() == nil {
 		b.Fatal(err)
@@ -64,28 +74,6 @@ func BenchmarkGetBusy(b *testing.B) {
 	add(b, result{
 		what: "GET of one object, during continuous writes to another record", ours: ours.String(), theirs: "raw getRecord: " + theirs.String(), goal: "—",
 		where: "the same as for an idle repository, because only this record is read. Both sides wait for the writes in the PDS",
-	}, ratio(ours.median(), theirs.median()))
-}
-
-// BenchmarkGetCached measures a GET that calls neither etcd nor the PDS. Such a request has the
-// lowest possible latency, because only the API machinery and TLS take time.
-func BenchmarkGetCached(b *testing.B) {
-	e := start(b, nil)
-	if _, err := e.put(b.Context(), "one", "one", ""); err != nil {
-		b.Fatal(err)
-	}
-	if err := e.list(b.Context()); err != nil {
-		b.Fatal(err)
-	}
-	ours, theirs := alternate(b, 300, func(ctx context.Context, _ int) error {
-		_, err := e.client.SocialwebV1alpha1().Infras().Get(ctx, "one", metav1.GetOptions{ResourceVersion: "0"})
-		return err
-	}, func(ctx context.Context, _ int) error {
-		return e.xrpc(ctx, http.MethodGet, fmt.Sprintf("com.atproto.repo.getRecord?repo=%s&collection=%s&rkey=one", e.did(), collection), nil, &struct{}{})
-	})
-	add(b, result{
-		what: "GET with resourceVersion=0", ours: ours.String(), theirs: "raw getRecord: " + theirs.String(), goal: "—",
-		where: "HTTP/2, TLS, authentication, JSON, without backend calls. This is the lower bound for a GET",
 	}, ratio(ours.median(), theirs.median()))
 }
 
@@ -119,11 +107,7 @@ func BenchmarkPatchPrivate(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	ours, theirs := alternate(b, 150, func(ctx context.Context, i int) error {
-		patch := fmt.Appendf(nil, `{"metadata":{"labels":{"n":"%d"}}}`, i+1)
-		_, err := e.client.SocialwebV1alpha1().Infras().Patch(ctx, "one", types.MergePatchType, patch, metav1.PatchOptions{})
-		return err
-	}, func(ctx context.Context, i int) (err error) {
+	ours, theirs := alternate(b, 150, e.patchLabel, func(ctx context.Context, i int) (err error) {
 		cid, err = e.put(ctx, "one", fmt.Sprint(i+1), cid)
 		return err
 	})
@@ -131,4 +115,10 @@ func BenchmarkPatchPrivate(b *testing.B) {
 		what: "PATCH of a label", ours: ours.String(), theirs: "raw putRecord with swap: " + theirs.String(), goal: "—",
 		where: "one etcd transaction: the PDS is not contacted",
 	}, ratio(ours.median(), theirs.median()))
+}
+
+func (e *env) patchLabel(ctx context.Context, i int) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"labels":{"n":"%d"}}}`, i+1)
+	_, err := e.client.SocialwebV1alpha1().Infras().Patch(ctx, "one", types.MergePatchType, patch, metav1.PatchOptions{})
+	return err
 }

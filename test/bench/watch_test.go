@@ -2,9 +2,11 @@ package bench
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
 func mustJSON(b *testing.B, v any) []byte {
@@ -44,7 +48,13 @@ func BenchmarkWatchBusy(b *testing.B) {
 			theirs, ours = append(theirs, t[0]), append(ours, t[1])
 		}
 	}
-	add(b, watchResult("busy", ours, theirs, "≤ 1.5", "the event; one etcd transaction to read, one to write; the watch cache"), ratio(ours.median(), max(theirs.median(), time.Microsecond)))
+	proof := "/xrpc/com.atproto.sync.getRecord?" + url.Values{"did": {e.did()}, "collection": {collection}, "rkey": {"one"}}.Encode()
+	proved, stored := alternate(b, n, func(ctx context.Context, _ int) error {
+		_, err := testhttp.GetOK(ctx, e.http, e.pds.URL+proof)
+		return err
+	}, e.patchLabel)
+	goal := measure.NearFloor(theirs.median(), theirs.median(), proved.median(), stored.median())
+	add(b, watchResult("busy", ours, theirs, goal, "the floor is the event, the request for the record's proof, and a write of a label"), ratio(ours.median(), max(theirs.median(), time.Microsecond)))
 }
 
 // warmPuts is the number of initial writes that are not measured.

@@ -18,15 +18,27 @@ import (
 // warm is the number of initial requests that are not measured.
 const warm = 10
 
-// withinCall reports this server's latency. The baseline is the CRD's latency, and the goal allows one direct
-// PDS call more.
-func withinCall(b *testing.B, r measure.Row, call string, t []measure.Times) {
+// withinCall reports this server's latency. The baseline is the CRD's latency. The floor adds one direct PDS call
+// and the aggregator's hop.
+func (e *env) withinCall(b *testing.B, r measure.Row, call string, t []measure.Times) {
 	b.Helper()
 	ours, crd, raw := t[0].Median(), t[1].Median(), t[2].Median()
 	r.Ours = t[0].String()
-	r.Theirs, r.Ratio, r.Goal = "CRD: "+t[1].String(), float64(ours)/float64(crd), measure.Allowing(crd, raw)
+	r.Theirs, r.Ratio, r.Goal = "CRD: "+t[1].String(), float64(ours)/float64(crd), measure.NearFloor(crd, crd, raw, e.hop(b))
 	r.Where = fmt.Sprintf("%s: %s; %s", call, t[2], r.Where)
 	add(b, r)
+}
+
+// hop returns the time that the aggregator adds to a request.
+func (e *env) hop(b *testing.B) time.Duration {
+	b.Helper()
+	t := measure.Turns(b, warm, *times, getCached(e.ours), getCached(e.direct))
+	return t[0].Median() - t[1].Median()
+}
+
+// getCached calls neither etcd nor the PDS.
+func getCached(s *side) measure.Side {
+	return measure.Timed(func(ctx context.Context, _ int) error { return s.get(ctx, name(0), "?resourceVersion=0") })
 }
 
 func (e *env) benchGet(b *testing.B) {
@@ -35,22 +47,15 @@ func (e *env) benchGet(b *testing.B) {
 		w.during(measure.Timed(func(ctx context.Context, _ int) error { return e.ours.get(ctx, name(0), "") })),
 		measure.Timed(func(ctx context.Context, _ int) error { return e.crd.get(ctx, name(0), "") }),
 		measure.Timed(e.pds.get))
-	withinCall(b, measure.Row{What: "GET of one object", Where: w.where(b)}, "raw getRecord", t)
+	e.withinCall(b, measure.Row{What: "GET of one object", Where: w.where(b)}, "raw getRecord", t)
 }
 
-// benchGetCached measures a GET that calls neither etcd nor the PDS, which shows the aggregator's
-// overhead.
 func (e *env) benchGetCached(b *testing.B) {
-	const query = "?resourceVersion=0"
 	w := e.within(b, "GET", "")
-	t := measure.Turns(b, warm, *times,
-		w.during(measure.Timed(func(ctx context.Context, _ int) error { return e.ours.get(ctx, name(0), query) })),
-		measure.Timed(func(ctx context.Context, _ int) error { return e.crd.get(ctx, name(0), query) }))
-	where := w.where(b)
-	direct := measure.Turns(b, warm, *times, measure.Timed(func(ctx context.Context, _ int) error { return e.direct.get(ctx, name(0), query) }))
+	t := measure.Turns(b, warm, *times, w.during(getCached(e.ours)), getCached(e.crd))
 	add(b, measure.Row{
 		What: "GET with resourceVersion=0", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(), Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "—",
-		Where: fmt.Sprintf("%s. Without the aggregator, directly to the server: %s", where, direct[0]),
+		Where: w.where(b),
 	})
 }
 
@@ -60,7 +65,7 @@ func (e *env) benchPatchLabel(b *testing.B) {
 	}
 	w := e.within(b, "PATCH", "")
 	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
-	withinCall(b, measure.Row{What: "Merge-patch of a label", Where: w.where(b) + ". The PDS is not contacted"}, "raw putRecord with swap", t)
+	e.withinCall(b, measure.Row{What: "Merge-patch of a label", Where: w.where(b) + ". The PDS is not contacted"}, "raw putRecord with swap", t)
 }
 
 func (e *env) benchPatchDeclaration(b *testing.B) {
@@ -71,7 +76,7 @@ func (e *env) benchPatchDeclaration(b *testing.B) {
 	}
 	w := e.within(b, "PATCH", "putRecord")
 	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
-	withinCall(b, measure.Row{What: "Merge-patch of the declaration", Where: w.where(b)}, "raw putRecord with swap", t)
+	e.withinCall(b, measure.Row{What: "Merge-patch of the declaration", Where: w.where(b)}, "raw putRecord with swap", t)
 }
 
 // benchWatch measures the time from a label patch to its watch event.
@@ -80,7 +85,7 @@ func (e *env) benchWatch(b *testing.B) {
 	t := measure.Turns(b, warm, *times, ours, crd)
 	add(b, measure.Row{
 		What: "Time from a label patch to its watch event", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(),
-		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "≤ 1.15",
+		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: measure.NearFloor(t[1].Median(), t[1].Median(), e.hop(b)),
 		Where: "the patch itself, the etcd watch and cache (the same code on both sides), and proxying the event through the aggregator",
 	})
 }

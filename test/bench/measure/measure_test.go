@@ -50,3 +50,10 @@ func TestMissed(t *testing.T) {
 	require.False(t, measure.Row{Ratio: 0.504, Goal: "≤ 0.5"}.Missed())
 	require.True(t, measure.Row{Ratio: 0.51, Goal: "≤ 0.5"}.Missed())
 }
+
+func TestNearFloor(t *testing.T) {
+	t.Parallel()
+	goal := measure.NearFloor(time.Second, time.Second, 3*time.Second)
+	require.Equal(t, "≤ 5.00 (1.25 times the floor of 4s)", goal)
+	require.True(t, measure.Row{Ratio: 5.01, Goal: goal}.Missed())
+}

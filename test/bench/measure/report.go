@@ -52,6 +52,19 @@ func Allowing(baseline, allowance time.Duration) string {
 	return fmt.Sprintf("≤ %.2f (%s more)", 1+allowance.Seconds()/baseline.Seconds(), Round(allowance))
 }
 
+// floorMargin is the factor by which a result may exceed its floor.
+const floorMargin = 1.25
+
+// NearFloor returns the goal that a result takes little longer than its floor. The floor is the sum of the parts,
+// each of which is work that no implementation can avoid.
+func NearFloor(baseline time.Duration, parts ...time.Duration) string {
+	var floor time.Duration
+	for _, part := range parts {
+		floor += part
+	}
+	return fmt.Sprintf("≤ %.2f (%g times the floor of %s)", floorMargin*floor.Seconds()/baseline.Seconds(), floorMargin, Round(floor))
+}
+
 // Missed reports whether the row's ratio exceeds its goal. It returns false if the row has no goal.
 // The ratio is rounded to two decimals, as in the report.
 func (r Row) Missed() bool {
