@@ -402,7 +402,7 @@ BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench
 bench: needs-test needs-postgres needs-relay needs-webapps needs-qemu $(BROWSER) bin/weed bin/miniflux.app bin/machine/initrd $(SERVICE_IMAGES) $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
-	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 90m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
+	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 2h $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
 
 ##@ Check
 

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	machine = measure.Machine()
 	code := m.Run()
 	cleanUp()
-	if code == 0 && *reportPath != "" {
+	if *reportPath != "" { // A failure of one benchmark does not discard the complete sections.
 		if err := writeReport(*reportPath); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			code = 1
