@@ -64,8 +64,12 @@ func (e *env) benchPatchLabel(b *testing.B) {
 		return measure.Timed(func(ctx context.Context, i int) error { return s.patch(ctx, name(1), label("n", i)) })
 	}
 	w := e.within(b, "PATCH", "")
-	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
-	e.withinCall(b, measure.Row{What: "Merge-patch of a label", Where: w.where(b) + ". The PDS is not contacted"}, "raw putRecord with swap", t)
+	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd))
+	where, crd := w.where(b), t[1].Median()
+	add(b, measure.Row{
+		What: "Merge-patch of a label", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(), Ratio: float64(t[0].Median()) / float64(crd),
+		Goal: measure.NearFloor(crd, crd, e.hop(b)), Where: where + ". The PDS is not contacted",
+	})
 }
 
 func (e *env) benchPatchDeclaration(b *testing.B) {
