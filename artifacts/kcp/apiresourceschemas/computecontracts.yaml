@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-2782282d.computecontracts.socialweb.computer
+  name: v1alpha1-98b65de4.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -582,7 +582,8 @@ spec:
                   type: string
                 peersDigest:
                   description: peersDigest is the digest of the list of peers that
-                    the guest most recently received.
+                    the guest most recently received. It is "interim" while other
+                    guests of the deployment are still being requested.
                   type: string
                 power:
                   description: power contains the power settings that are published

@@ -6672,7 +6672,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"peersDigest": {
 						SchemaProps: spec.SchemaProps{
-							Description: "peersDigest is the digest of the list of peers that the guest most recently received.",
+							Description: "peersDigest is the digest of the list of peers that the guest most recently received. It is \"interim\" while other guests of the deployment are still being requested.",
 							Type:        []string{"string"},
 							Format:      "",
 						},

@@ -91,7 +91,8 @@ type ContractAttempt struct {
 	// after its user data finishes.
 	// +optional
 	StopDeferred bool `json:"stopDeferred,omitempty"`
-	// peersDigest is the digest of the list of peers that the guest most recently received.
+	// peersDigest is the digest of the list of peers that the guest most recently received. It is "interim"
+	// while other guests of the deployment are still being requested.
 	// +optional
 	PeersDigest string `json:"peersDigest,omitempty"`
 	// undelete is set if the rfp asks for the kept disk of an ended guest.

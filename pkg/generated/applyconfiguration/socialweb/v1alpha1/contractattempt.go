@@ -56,7 +56,8 @@ type ContractAttemptApplyConfiguration struct {
 	// stopDeferred is true if a stop was requested before the guest was configured. The guest is stopped
 	// after its user data finishes.
 	StopDeferred *bool `json:"stopDeferred,omitempty"`
-	// peersDigest is the digest of the list of peers that the guest most recently received.
+	// peersDigest is the digest of the list of peers that the guest most recently received. It is "interim"
+	// while other guests of the deployment are still being requested.
 	PeersDigest *string `json:"peersDigest,omitempty"`
 	// undelete is set if the rfp asks for the kept disk of an ended guest.
 	Undelete *AttemptUndeleteApplyConfiguration `json:"undelete,omitempty"`
