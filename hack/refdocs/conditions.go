@@ -16,7 +16,7 @@ The exception is failed user data, which always decides the health, because only
 - *Ready* names the objects whose condition Ready becomes False. A stop that you have requested changes only the state.
 - *Health* is the condition, Reconciling or Stalled, for which Helm and Flux wait.
 - *State* is what ` + "`kubectl infra list`" + ` shows, unless the guest is being moved or its host has given notice.
-- *Problem* is what [` + "`kubectl infra status`" + `](../health.md) shows. It shows at most one problem of each group.
+- *Problem* is what [` + "`kubectl infra status`" + `](../health.md) shows. It shows at most one problem of each group. [Checks](../checks.md#results) says when pending checks are a problem.
 
 | Condition | Written by | Ready | Health | State | Problem | Remedy |
 |---|---|---|---|---|---|---|

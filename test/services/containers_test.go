@@ -71,7 +71,7 @@ func BenchmarkContainers(b *testing.B) {
 	}, {
 		What: "Memory of an idle container with its helper", Ours: fmt.Sprintf("%.0f MB", memory/1e6), Theirs: "the budget: 40 MB", Ratio: memory / budget, Goal: "≤ 1",
 	}, {
-		What: "pgbench in a container", Ours: fmt.Sprintf("%.0f transactions/s", inGuest), Theirs: fmt.Sprintf("on the host: %.0f transactions/s", onHost),
+		What: "pgbench in a container", Ours: perThousand(inGuest), Theirs: "on the host: " + perThousand(onHost),
 		Ratio: onHost / inGuest, Goal: "≤ 1.25",
 	}}
 	for _, row := range rows {
@@ -102,4 +102,9 @@ func privateMemory(b *testing.B, pid string) (bytes float64) {
 		bytes += privateMemory(b, child)
 	}
 	return bytes
+}
+
+// perThousand returns the time that 1,000 transactions take at a rate per second.
+func perThousand(rate float64) string {
+	return measure.Round(time.Duration(1000 * float64(time.Second) / rate)).String()
 }
