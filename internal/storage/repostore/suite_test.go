@@ -24,6 +24,8 @@ type suiteCase struct {
 	// setsGate is true if the upstream function sets a feature gate. Such a case must not run in
 	// parallel with others.
 	setsGate bool
+	// timed is true if the upstream function asserts its own duration, so other cases must not compete with it.
+	timed bool
 	// If notRaw is set, it is the reason for skipping the case in raw mode. notCached is the reason
 	// for skipping it in cached mode.
 	notRaw, notCached string
@@ -86,7 +88,7 @@ func TestStorageSuiteCached(t *testing.T) {
 func (c suiteCase) do(t *testing.T, cached bool) {
 	if c.before != nil {
 		c.before(t)
-	} else if !c.setsGate {
+	} else if !c.setsGate && !c.timed {
 		t.Parallel() // Each case has its own store and PDS.
 	}
 	e := newSuiteEnv(t, c.options, cached)

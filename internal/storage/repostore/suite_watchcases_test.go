@@ -30,7 +30,7 @@ func watchCases() []suiteCase {
 			st.RunTestWatchWithUnsafeDelete(ctx, t, r.s, corruptError(t))
 		}},
 		{function: "RunTestWatchContextCancel", run: plain(st.RunTestWatchContextCancel)},
-		{function: "RunTestWatcherTimeout", run: plain(st.RunTestWatcherTimeout)},
+		{function: "RunTestWatcherTimeout", timed: true, run: plain(st.RunTestWatcherTimeout)},
 		{function: "RunTestWatchDeleteEventObjectHaveLatestRV", run: plain(st.RunTestWatchDeleteEventObjectHaveLatestRV)},
 		{function: "RunTestWatchInitializationSignal", run: func(ctx context.Context, t *testing.T, r suiteRun) {
 			st.RunTestWatchInitializationSignal(ctx, t, withoutDeadline{r.s, t})
