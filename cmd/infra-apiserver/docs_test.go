@@ -25,6 +25,7 @@ func TestDocumentedFlagsExist(t *testing.T) {
 	add := func(flags *pflag.FlagSet) { flags.VisitAll(func(f *pflag.Flag) { known[f.Name] = true }) }
 	var walk func(*cobra.Command)
 	walk = func(cmd *cobra.Command) {
+		cmd.InitDefaultVersionFlag()
 		add(cmd.Flags())
 		add(cmd.PersistentFlags())
 		for _, sub := range cmd.Commands() {
