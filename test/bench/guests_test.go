@@ -286,10 +286,10 @@ func machineCPU(b *testing.B) time.Duration {
 	b.Helper()
 	stat, err := os.ReadFile("/proc/stat")
 	require.NoError(b, err)
-	var user, nice, system time.Duration
+	var user, nice, system int64
 	_, err = fmt.Sscanf(string(stat), "cpu %d %d %d", &user, &nice, &system)
 	require.NoError(b, err)
-	return (user + nice + system) * 10 * time.Millisecond
+	return time.Duration(user+nice+system) * 10 * time.Millisecond
 }
 
 func guestsSection() *measure.Section {
