@@ -1,5 +1,5 @@
-// Package typemeta decodes the JSON that a Kubernetes API server has encoded in one pass. The standard
-// serializer first parses the whole document to find its kind, which takes a third of its time.
+// Package typemeta finds the kind of an API server's JSON from its first bytes. The standard serializer
+// parses the whole document to find the kind, which takes a third of its decoding time.
 package typemeta
 
 import (
