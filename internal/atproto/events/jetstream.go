@@ -205,6 +205,7 @@ type jetstreamEvent struct {
 }
 
 func (j *Jetstream) receive(ctx context.Context, b []byte) {
+	arrived := j.o.Clock.Now() // the machine can sleep while a handler runs
 	var e jetstreamEvent
 	if err := json.Unmarshal(b, &e); err != nil {
 		j.hub.gapAll("an event could not be decoded")
@@ -227,5 +228,5 @@ func (j *Jetstream) receive(ctx context.Context, b []byte) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.cursor, j.receivedAt = max(j.cursor, e.TimeUS), j.o.Clock.Now()
+	j.cursor, j.receivedAt = max(j.cursor, e.TimeUS), arrived
 }

@@ -117,13 +117,17 @@ func TestJetstreamSleepIsAGap(t *testing.T) {
 	machine := &testsleep.Clock{WithTicker: timers}
 	j, f := newJetstream(t, machine)
 	r := newRecorder()
-	j.Subscribe(testDID, r.handle)
+	j.Subscribe(testDID, func(e Event) {
+		if e.Kind == Commit {
+			machine.Sleep(time.Hour)
+		}
+		r.handle(e)
+	})
 	start(t, j)
 	c := f.next(t)
 	r.want(t, Gap, "")
 	c.sendJSON(t, "%s", commitJSON(20_000_000, "1", testCollection))
 	r.want(t, Commit, "1")
-	machine.Sleep(time.Hour)
 	_ = c.Close()
 	for !timers.HasWaiters() { // wait for the backoff timer
 		time.Sleep(time.Millisecond)
