@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-98b65de4.computecontracts.socialweb.computer
+  name: v1alpha1-0454a718.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -1101,8 +1101,7 @@ spec:
               x-kubernetes-list-type: atomic
             unhealthySince:
               description: unhealthySince is set if the checks were failing when they
-                started over, for example at a restart. It is removed when they pass,
-                or when the guest is stopped on request.
+                started over, for example at a restart. It is removed when they pass.
               format: date-time
               type: string
             userDataKeepsRunning:

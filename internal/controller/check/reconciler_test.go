@@ -198,7 +198,7 @@ func TestClosedPortOfARoute(t *testing.T) {
 	})
 }
 
-func TestFailureOutlastsARestart(t *testing.T) {
+func TestFailureOutlastsARestartAndAStop(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.stored.Annotations = map[string]string{v1alpha1.AnnotationRoutePorts: "8080"}
 		w.after(time.Minute, metav1.ConditionTrue)
@@ -211,6 +211,13 @@ func TestFailureOutlastsARestart(t *testing.T) {
 		w.stored.Status.Attempt.Power = new(w.stored.Spec.Power())
 		w.after(time.Hour, metav1.ConditionUnknown)
 		require.Equal(t, &failed.LastTransitionTime, w.stored.Status.UnhealthySince)
+
+		for _, state := range []v1alpha1.PowerState{v1alpha1.PowerStopped, ""} {
+			w.stored.Spec.PowerState = state
+			w.stored.Status.Attempt.Power = new(w.stored.Spec.Power())
+			w.after(time.Minute, metav1.ConditionUnknown)
+			require.Equal(t, &failed.LastTransitionTime, w.stored.Status.UnhealthySince)
+		}
 
 		w.exitCode = 0
 		w.after(time.Minute, metav1.ConditionTrue)

@@ -35,13 +35,11 @@ func rememberFailure(c *v1alpha1.ComputeContract) {
 	}
 }
 
-// reportInterruption withdraws the results, so that the guest is not Ready at the moment it runs again. A
-// failure is forgotten only if the owner has stopped the guest.
+// reportInterruption withdraws the results, so that the guest is not Ready at the moment it runs again.
 func reportInterruption(c *v1alpha1.ComputeContract) {
 	rememberFailure(c)
 	if c.Spec.PowerState == v1alpha1.PowerStopped {
 		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
-		c.Status.UnhealthySince = nil
 	}
 	if len(c.Spec.Checks) > 0 {
 		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, "the checks start when the guest runs again")

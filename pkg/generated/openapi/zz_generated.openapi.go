@@ -6043,7 +6043,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 					},
 					"unhealthySince": {
 						SchemaProps: spec.SchemaProps{
-							Description: "unhealthySince is set if the checks were failing when they started over, for example at a restart. It is removed when they pass, or when the guest is stopped on request.",
+							Description: "unhealthySince is set if the checks were failing when they started over, for example at a restart. It is removed when they pass.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},

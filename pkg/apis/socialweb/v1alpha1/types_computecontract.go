@@ -251,7 +251,7 @@ type ComputeContractStatus struct {
 	// +optional
 	ChecksDigest string `json:"checksDigest,omitempty"`
 	// unhealthySince is set if the checks were failing when they started over, for example at a restart. It is
-	// removed when they pass, or when the guest is stopped on request.
+	// removed when they pass.
 	// +optional
 	UnhealthySince *metav1.Time `json:"unhealthySince,omitempty"`
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.

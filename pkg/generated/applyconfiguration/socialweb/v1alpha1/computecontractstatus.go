@@ -58,7 +58,7 @@ type ComputeContractStatusApplyConfiguration struct {
 	// checksDigest identifies the checks and the power request to which the condition Healthy applies.
 	ChecksDigest *string `json:"checksDigest,omitempty"`
 	// unhealthySince is set if the checks were failing when they started over, for example at a restart. It is
-	// removed when they pass, or when the guest is stopped on request.
+	// removed when they pass.
 	UnhealthySince *v1.Time `json:"unhealthySince,omitempty"`
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
 	UserDataKeepsRunning *bool `json:"userDataKeepsRunning,omitempty"`
