@@ -137,6 +137,17 @@ func (p *Process) Signal(sig syscall.Signal) error {
 	return syscall.Kill(-p.Pid, sig)
 }
 
+// Kill is like Signal with SIGTERM, but first kills the process itself, so that only the other members
+// of its group can react.
+func (p *Process) Kill() error {
+	p.table.mu.Lock()
+	defer p.table.mu.Unlock()
+	if p.table.children[p.Pid] != p {
+		return os.ErrProcessDone
+	}
+	return errors.Join(syscall.Kill(p.Pid, syscall.SIGKILL), syscall.Kill(-p.Pid, syscall.SIGTERM))
+}
+
 // SignalAll sends sig to the guest's processes. If the caller is the init process, every process
 // receives the signal. Otherwise only the process groups that the Table has started receive it.
 func (t *Table) SignalAll(sig syscall.Signal) error {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
+	"socialweb.computer/infra-apiserver/internal/guest/process"
 	"socialweb.computer/infra-apiserver/internal/guest/selinux"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
@@ -110,7 +111,9 @@ func (r *cloudInitRun) load(ctx context.Context) error {
 }
 
 func (r *cloudInitRun) runStage(ctx context.Context, stage cloudinit.Stage) error {
-	err := r.Run(ctx, stageStep(stage), stage.Command...)
+	// cloud-init can mistake SIGTERM for a failure of the current module, and continue with the next one.
+	// RetryInterrupted would then repeat the wrong module.
+	err := r.run(ctx, stageStep(stage), stage.Command, (*process.Process).Kill)
 	var failed *failure
 	if errors.As(err, &failed) {
 		var module string

@@ -52,6 +52,11 @@ func writeProgram(path string, content []byte) error {
 // Run runs a program and waits for it to exit. The output of the program and of its background
 // processes is written to the log.
 func (s *Setup) Run(ctx context.Context, what string, args ...string) error {
+	return s.run(ctx, what, args, func(p *process.Process) error { return p.Signal(syscall.SIGTERM) })
+}
+
+// run is like Run, and calls stop if ctx is canceled first.
+func (s *Setup) run(ctx context.Context, what string, args []string, stop func(*process.Process) error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -74,7 +79,7 @@ func (s *Setup) Run(ctx context.Context, what string, args ...string) error {
 	select {
 	case <-p.Ended():
 	case <-ctx.Done():
-		if p.Signal(syscall.SIGTERM) == nil {
+		if stop(p) == nil {
 			return ctx.Err()
 		} // otherwise the program has already exited
 	}

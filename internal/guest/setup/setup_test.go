@@ -21,4 +21,5 @@ func TestSetup(t *testing.T) {
 	t.Run("packages", func(t *testing.T) { testPackages(t, table) })
 	t.Run("commands", func(t *testing.T) { testCommands(t, table) })
 	t.Run("crashes", func(t *testing.T) { testCrashes(t, table) })
+	t.Run("interrupted cloud-init", func(t *testing.T) { testInterruptedCloudInit(t, table) })
 }
