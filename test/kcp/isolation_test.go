@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -349,8 +350,11 @@ func TestOtherWorkspacesAreInvisible(t *testing.T) {
 	}
 }
 
-// normalize removes the metadata fields that differ between otherwise equal responses.
+var timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
+
+// normalize removes the times and the metadata fields that differ between otherwise equal responses.
 func normalize(body string) string {
+	body = timestamp.ReplaceAllString(body, "TIME")
 	var v map[string]any
 	if json.Unmarshal([]byte(body), &v) != nil {
 		return body
