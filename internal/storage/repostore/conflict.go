@@ -54,7 +54,7 @@ func (s *Store) lostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent
 // if this write removed the intent, and false if another caller removed it.
 func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent, held bool, out runtime.Object) (outcome, error) {
 	o := ingestOptions{wait: true}
-	if w.op == objectdb.OpUpdate && held {
+	if w.op == objectdb.OpUpdate && held && !w.publishes() {
 		o.lost = &lostWrite{base: fmt.Sprint(w.base.Revision)}
 	}
 	s.hub.step(string(w.op) + ".dropped")
@@ -158,7 +158,7 @@ func (s *Store) putStateOf(ctx context.Context, m *mount, ref objectdb.Ref, uri 
 	return &putState{cid: cidIn(rec), rev: commit.Rev, watermarkRevision: sn.WatermarkRevision}, nil
 }
 
-// lostWrite is a write that was rejected because an external edit changed the record first. When
+// lostWrite is an API write that was rejected because an external edit changed the record first. When
 // that edit is ingested, the rejected write is reported in the SyncConflict condition.
 type lostWrite struct {
 	// base is the resourceVersion that the write was based on.
@@ -168,7 +168,7 @@ type lostWrite struct {
 // reportConflict sets the SyncConflict condition for a write that was rejected because of an
 // external edit. Normally the writer ingests the edit itself, and that ingest sets the condition.
 // However, once the intent is dropped, another caller can ingest the edit first. That caller has no
-// information about the rejected write.
+// information about the rejected write. A status may also have been published since then.
 //
 // reportConflict does nothing if the edit did not change the declaration. It also does nothing if a
 // later API write has changed the record, because that write would have cleared the condition.
@@ -183,10 +183,10 @@ func (s *Store) reportConflict(ctx context.Context, w publicWrite, lost *lostWri
 			return err
 		}
 		st := sn.Stamp
-		if !sn.Exists() || st.URI != w.uri.String() || st.Orphaned() || st.Nonce != "" || sn.Intent != nil {
+		if !sn.Exists() || st.URI != w.uri.String() || st.Orphaned() || st.Edit == "" {
 			return nil
 		}
-		c := mapping.ConflictCondition(lost.base, st.CID)
+		c := mapping.ConflictCondition(lost.base, st.Edit)
 		conditions := s.mapper.Conditions(sn.Obj)
 		if conditions == nil {
 			return nil
@@ -197,6 +197,16 @@ func (s *Store) reportConflict(ctx context.Context, w publicWrite, lost *lostWri
 		after, err := s.translate.Declaration(sn.Obj)
 		if err != nil || bytes.Equal(before, after) {
 			return err
+		}
+		if sn.Intent != nil {
+			abandoned := func(sn objectdb.Snapshot) bool { return s.abandoned(w.ref, sn.Intent) }
+			if abandoned(sn) {
+				return nil // a later write may have changed the record
+			}
+			if err := s.pollIntent(ctx, w.mount, w.ref, w.uri, sn.Intent, abandoned); err != nil {
+				return err
+			}
+			continue
 		}
 		obj := sn.Obj.DeepCopyObject()
 		s.translate.SetCondition(obj, c)

@@ -262,6 +262,7 @@ func (s *Store) edited(sn objectdb.Snapshot, rec *atproto.Record, rev string, o 
 	}
 	changed := !bytes.Equal(before, after)
 	if changed {
+		st.Edit = rec.CID
 		s.translate.BumpGeneration(accessor)
 		s.mapper.SetRecordStatus(obj, s.mapper.RecordStatus(obj)) // It names the generation.
 	}

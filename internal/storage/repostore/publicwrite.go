@@ -118,6 +118,9 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 func (s *Store) prepare(ctx context.Context, w publicWrite) (*objectdb.Intent, map[string]any, error) {
 	by := w.base.Stamp.Next(s.hub.nonce())
 	st := objectdb.Stamp{Nonce: by.Nonce, Earlier: by.Earlier}
+	if w.publishes() {
+		st.Edit = by.Edit
+	}
 	var record map[string]any
 	if s.mapper.Binding(w.obj).RepoName != "" {
 		remainder, err := w.base.Remainder()

@@ -85,18 +85,9 @@ func TestConflictRaced(t *testing.T) {
 	t.Cleanup(func() { _ = proxy.Close() }) // An error is expected, because this cuts the server's connections.
 	plane.NewRepo(t, raced, carol, func(r *v1alpha1.AtprotoRepo) { r.Spec.PDS = proxy.URL() })
 	name := bound(t, raced)
-	// The SyncConflict condition describes only the last change. On a slow machine, the server can
-	// publish a status between the record edit and the 409 response. The condition then does not
-	// show the conflict, so the test repeats the race.
-	for attempt := 1; ; attempt++ {
-		o := loseRace(t, carol, proxy, name, fmt.Sprint("the record's ", attempt))
-		err := condition(o.Status.Conditions, v1alpha1.ConditionSyncConflict, metav1.ConditionTrue, v1alpha1.ReasonRecordWon)
-		if err == nil {
-			break
-		}
-		if attempt == races {
-			t.Fatalf("in %d races: %v", races, err)
-		}
+	o := loseRace(t, carol, proxy, name, "the record's")
+	if err := condition(o.Status.Conditions, v1alpha1.ConditionSyncConflict, metav1.ConditionTrue, v1alpha1.ReasonRecordWon); err != nil {
+		t.Fatal(err)
 	}
 	// The next successful write clears the SyncConflict condition.
 	plane.Kubectl(t).Run(t, "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"after"}}`)
@@ -104,10 +95,6 @@ func TestConflictRaced(t *testing.T) {
 		return condition(o.Status.Conditions, v1alpha1.ConditionSyncConflict, metav1.ConditionFalse, v1alpha1.ReasonNoConflict)
 	})
 }
-
-// races is the maximum number of times that the test repeats the race to observe the SyncConflict
-// condition.
-const races = 5
 
 // loseRace edits a record while an update of its Infra is in flight. It checks that the Infra has
 // the record's declaration, and returns the Infra.

@@ -59,6 +59,9 @@ type Stamp struct {
 	// of the original writer, and the view may then change again. The original writer still finds
 	// its nonce in this list, and so recognizes that the write succeeded.
 	Earlier []string `json:"earlier,omitempty"`
+	// Edit is the CID of the external edit that last changed the declaration. Publishing a status
+	// keeps it, and a write of the declaration through the API clears it.
+	Edit string `json:"edit,omitempty"`
 	// Remainder contains the record fields that the object does not represent (RecordMapper.Decode).
 	Remainder json.RawMessage `json:"remainder,omitempty"`
 	// Status is the digest of the observed status that the record holds.
