@@ -124,7 +124,16 @@ func (p *project) awaitUnhealthy(t testing.TB, message string) {
 		}
 		return nil
 	})
-	require.Contains(t, p.Do(t, "", "infra", "exec", p.name, "--", "infra-compose", "check").Err, message)
+	// The guest retries a failed update. During an attempt, the check reports the attempt instead of the failure.
+	var reason string
+	eventually(t, "the guest is between two attempts", func() error {
+		reason = p.Do(t, "", "infra", "exec", p.name, "--", "infra-compose", "check").Err
+		if strings.Contains(reason, "is being started or updated") {
+			return errors.New(reason)
+		}
+		return nil
+	})
+	require.Contains(t, reason, message)
 }
 
 func TestCompose(t *testing.T) {
