@@ -70,17 +70,24 @@ func newNamespace(t *testing.T) *machine {
 }
 
 // powerOff first disconnects the machine from the network, and then kills the machine's processes.
-// Because of this order, peers never learn that the connections were closed.
+// Because of this order, peers never learn that the connections were closed. A killed process holds
+// its locks and ports until its last thread has exited, so powerOff waits for that.
 func (m *machine) powerOff() {
 	m.run("ip link set eth0 down; rm -f service.log")
-	m.signalAll("KILL")
+	for _, pid := range m.signalAll("KILL") {
+		testwait.Until(m, "the exit of process "+pid, func() error {
+			_, err := m.do(`! grep -qs '^State:.[^Z]' /proc/`+pid+`/task/*/status`, "")
+			return err
+		})
+	}
 }
 
-// signalAll sends a signal to all processes of the machine.
-func (m *machine) signalAll(signal string) {
-	m.run(`for p in /proc/[0-9]*; do
-			if [ "$p/ns/net" -ef /proc/self/ns/net ] && [[ " $$ ` + m.pid + ` " != *" ${p#/proc/} "* ]]; then kill -` + signal + ` "${p#/proc/}" || true; fi
-		done`)
+// signalAll sends a signal to all processes of the machine, and returns their IDs.
+func (m *machine) signalAll(signal string) []string {
+	return strings.Fields(m.run(`for p in /proc/[0-9]*; do
+			pid=${p#/proc/}
+			if [ "$p/ns/net" -ef /proc/self/ns/net ] && [[ " $$ ` + m.pid + ` " != *" $pid "* ]] && kill -` + signal + ` "$pid" 2>/dev/null; then echo "$pid"; fi
+		done`))
 }
 
 // useOwnDisk mounts a separate file system at /var/lib. The file system is just large enough for a

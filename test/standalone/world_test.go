@@ -61,7 +61,7 @@ var shims = map[string]string{
   until grep -qs '^ready' ~/service.log; do kill -0 $! || { cat ~/service.log; exit 1; }; sleep 0.1; done ;;
 "stop infra-apiserver")
   pid=$(cat ~/service.pid) && kill "$pid"
-  while grep -qs '^State:.[^Z]' "/proc/$pid/status"; do sleep 0.1; done
+  while grep -qs '^State:.[^Z]' "/proc/$pid"/task/*/status; do sleep 0.1; done
   rm ~/service.log ;;
 "reload ssh") ;; # the test restarts sshd
 *) echo "unexpected arguments: $*" >&2; exit 1 ;;
