@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -23,6 +24,7 @@ type guest struct {
 	status               v1alpha1.GuestStatus
 	current, replacement *v1alpha1.ComputeContract
 	now                  time.Time
+	offers               []hosting.ComputeOffer
 }
 
 // ofGuests returns the problems of the deployments and of the guests that the workspace rents.
@@ -40,9 +42,9 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 		problems = append(problems, found(whole.firstMatch(deploymentRules, d.Status.Conditions, now), w.ofRoutes(d, whole))...)
 		problems = slices.Concat(problems, losses, ofShrunkenData(d, now))
 		for _, summary := range client.Summarize(d, shadowed, w.Contracts) {
-			g := guest{Subject{summary.Name, d.Kind.Name, d.Name, summary.Contract}, d, summary.Status, summary.Current, summary.Replacement, now}
+			g := guest{Subject{summary.Name, d.Kind.Name, d.Name, summary.Contract}, d, summary.Status, summary.Current, summary.Replacement, now, w.Offers}
 			if !slices.ContainsFunc(losses, g.isLostBy) {
-				problems = append(problems, g.problems()...)
+				problems = slices.Concat(problems, g.problems(), g.reported(g.current, now))
 			}
 		}
 	}
@@ -190,6 +192,8 @@ func (g *guest) missingGuest() *Problem {
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and request the contract again after staging it", "stage NAME")
 	case compute.DeclaresData(g.current) && compute.NobodyCanBid(g.current):
 		p = g.problem(ReasonNoGuest, Critical, "Choose a host that may receive the data", "move NAME --to HOST")
+	case g.findsNoHost(g.current) && g.asksOwnOffer():
+		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, or ask for a smaller guest. Show your offer and its guests", "host")
 	case g.findsNoHost(g.current):
 		p = g.problem(ReasonNoGuest, Critical, "Ask the host for the cause, or choose another host", "offers")
 	default:
@@ -198,6 +202,15 @@ func (g *guest) missingGuest() *Problem {
 	p.Since = cmp.Or(g.status.WaitingSince, &g.status.Since).Time
 	p.Message = strings.TrimSuffix("the contract has no running guest: "+p.Message, ": ")
 	return p
+}
+
+// asksOwnOffer reports whether the workspace has an offer of the account that requests the guest.
+func (g *guest) asksOwnOffer() bool {
+	if g.current == nil || g.current.Status.Attempt == nil {
+		return false
+	}
+	own := g.current.Status.Attempt.DID
+	return compute.Permits(&g.current.Spec, own) && slices.ContainsFunc(g.offers, func(o hosting.ComputeOffer) bool { return o.Status.DID == own })
 }
 
 func (g *guest) hasFinished() bool {

@@ -115,7 +115,7 @@ func TestAllowKeepsCommentsAndRejectsBadNames(t *testing.T) {
 func TestCapacityFollowsTheMachine(t *testing.T) {
 	c, err := capacityFor(8, 15800<<20, 401<<30)
 	require.NoError(t, err)
-	require.Equal(t, "8 7Gi 200Gi", c.CPU.String()+" "+c.Memory.String()+" "+c.Storage.String())
+	require.Equal(t, "64 7Gi 200Gi", c.CPU.String()+" "+c.Memory.String()+" "+c.Storage.String())
 	c, err = capacityFor(1, 1900<<20, 13<<30)
 	require.NoError(t, err)
 	require.Equal(t, "1Gi 10Gi", c.Memory.String()+" "+c.Storage.String(), "a guest of the default size must fit")

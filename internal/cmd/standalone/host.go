@@ -74,8 +74,9 @@ func (s *setup) checkHost(ctx context.Context, in io.Reader) error {
 	if o.Capacity, err = capacityFor(runtime.NumCPU(), memory, free); err != nil {
 		return err
 	}
-	o.LargestGuest = &hosting.GuestSize{CPU: o.Capacity.CPU, Memory: o.Capacity.Memory, Storage: o.Capacity.Storage}
-	s.line("Capacity", "%s cores, %s of memory and %s of disk", o.Capacity.CPU,
+	cores := resource.NewQuantity(int64(runtime.NumCPU()), resource.DecimalSI)
+	o.LargestGuest = &hosting.GuestSize{CPU: cores, Memory: o.Capacity.Memory, Storage: o.Capacity.Storage}
+	s.line("Capacity", "%s cores that guests share as %s, %s of memory and %s of disk", cores, o.Capacity.CPU,
 		units.FormatSize(o.Capacity.Memory.Value()), units.FormatSize(o.Capacity.Storage.Value()))
 	if s.relay != "" {
 		return s.checkRelay(ctx)
@@ -100,7 +101,10 @@ func checkImage(path string) error {
 	return nil
 }
 
-// capacityFor returns the capacity to offer: all cores, half of the memory, and half of the free
+// guestsPerCore is how often each core is offered. Guests are mostly idle, and each one counts as at least one core.
+const guestsPerCore = 8
+
+// capacityFor returns the capacity to offer: all cores several times, half of the memory, and half of the free
 // disk space. The rest is for the host, the images and QEMU's own overhead. A guest has 1 GiB of
 // memory and a 10 GiB disk by default.
 func capacityFor(cores int, memory, freeDisk int64) (*hosting.OfferedCapacity, error) {
@@ -112,7 +116,7 @@ func capacityFor(cores int, memory, freeDisk int64) (*hosting.OfferedCapacity, e
 		return nil, fmt.Errorf("the data directory's disk has %d GiB free, and hosting a guest requires 12 GiB: free some space, or choose another --data-dir", freeDisk/gib)
 	}
 	return &hosting.OfferedCapacity{
-		CPU:     resource.NewQuantity(int64(cores), resource.DecimalSI),
+		CPU:     resource.NewQuantity(int64(guestsPerCore*cores), resource.DecimalSI),
 		Memory:  resource.NewQuantity(max(1, (memory+gib/2)/2/gib)*gib, resource.BinarySI),
 		Storage: resource.NewQuantity(max(defaultGuestDisk, freeDisk/2/gib*gib), resource.BinarySI),
 	}, nil

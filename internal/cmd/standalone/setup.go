@@ -40,8 +40,8 @@ func (c *cli) newSetup() *cobra.Command {
 		Use:   "setup [HANDLE | DID]",
 		Short: "Check this machine, log in to your account and write the configuration",
 		Long: "Check this machine, log in to your account and write the configuration. Nothing is written unless all checks pass.\n\n" +
-			"To offer guests, the command checks KVM and QEMU or containers, the disk and how requesters can reach the machine. It then offers all " +
-			"cores, half of the memory and half of the free disk space, to the accounts that you name and to nobody else.\n\n" +
+			"To offer guests, the command checks KVM and QEMU or containers, the disk and how requesters can reach the machine. It then offers each " +
+			"core eight times, half of the memory and half of the free disk space, to the accounts that you name and to nobody else.\n\n" +
 			"On an existing installation, the command adds the offer or the request that the configuration lacks. It keeps the login " +
 			"and the rest of the file, so you can omit the account.",
 		Example: "  sudo infra-apiserver standalone setup alice.example.com --request-from bob.example.com\n" +

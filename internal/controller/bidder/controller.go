@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -127,6 +128,16 @@ func (c *Controller) Run(ctx context.Context) error {
 		Tasks:     []func(context.Context){c.vouches.Run},
 		Reconcile: c.reconciler.Reconcile,
 	})
+}
+
+// Shortage returns why the offer of an account has no room for that account's own guest, or "".
+func (c *Controller) Shortage(workspace, did string, size *socialweb.MarketRfp_Size) string {
+	for _, o := range c.api.Offers(workspace) {
+		if o.Status.DID == did {
+			return Full(o, did, size, c.api.Guests(Key{Workspace: workspace, Offer: o.Name}))
+		}
+	}
+	return ""
 }
 
 // Refresh enqueues all offers, and the requests that those offers have declined.

@@ -144,14 +144,10 @@ func Full(o *v1alpha1.ComputeOffer, requester string, size *socialweb.MarketRfp_
 		}
 	}
 	if limit := o.Spec.GuestsPerRequester; limit != nil && of >= int(*limit) {
-		return fmt.Sprintf("the requester already has %d guests, the maximum that the offer allows", of)
+		return fmt.Sprintf("the requester already has %d guests, and guestsPerRequester is %d", of, *limit)
 	}
-	c := o.Spec.Capacity
-	if c == nil {
+	if o.Spec.Capacity == nil {
 		return ""
 	}
-	if exceedsCapacity(o, size, guests) || c.Guests != nil && len(guests) >= int(*c.Guests) {
-		return "the offer does not have enough capacity for the guest"
-	}
-	return ""
+	return lackingCapacity(o, size, guests)
 }

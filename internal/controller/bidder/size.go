@@ -1,6 +1,8 @@
 package bidder
 
 import (
+	"fmt"
+
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
@@ -38,9 +40,9 @@ func setSize(w *v1alpha1.Workload, providerName string, s *socialweb.MarketRfp_S
 	}
 }
 
-// exceedsCapacity reports whether adding a guest of the given size would exceed the offer's
-// capacity for cpu, memory or storage. The offer's capacity must not be nil.
-func exceedsCapacity(o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) bool {
+// lackingCapacity returns which part of the offer's capacity one more guest of the given size would exceed, or "".
+// The offer's capacity must not be nil.
+func lackingCapacity(o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
 	var cpu, memory, storage resource.Quantity
 	add := func(s guestsize.Size) {
 		cpu.Add(*s.CPU)
@@ -54,7 +56,17 @@ func exceedsCapacity(o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, g
 			add(guestsize.Effective(g.Spec.Provider, guestsize.Size{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage}))
 		}
 	}
-	exceeds := func(used, limit *resource.Quantity) bool { return limit != nil && used.Cmp(*limit) > 0 }
 	c := o.Spec.Capacity
-	return exceeds(&cpu, c.CPU) || exceeds(&memory, c.Memory) || exceeds(&storage, c.Storage)
+	for _, r := range []struct {
+		key           string
+		needed, limit *resource.Quantity
+	}{{"cpu", &cpu, c.CPU}, {"memory", &memory, c.Memory}, {"storage", &storage, c.Storage}} {
+		if r.limit != nil && r.needed.Cmp(*r.limit) > 0 {
+			return fmt.Sprintf("the guests would require %s of %s, and capacity.%[2]s is %s", r.needed, r.key, r.limit)
+		}
+	}
+	if c.Guests != nil && len(guests) >= int(*c.Guests) {
+		return fmt.Sprintf("the offer has %d guests, and capacity.guests is %d", len(guests), *c.Guests)
+	}
+	return ""
 }

@@ -16,6 +16,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/controller/check"
@@ -112,6 +113,14 @@ type controller interface {
 	Ready() <-chan struct{}
 }
 
+// ownShortage implements requester.Config.OwnShortage.
+func (m *Manager) ownShortage(workspace, did string, size *socialweb.MarketRfp_Size) string {
+	if m.Bidder == nil {
+		return ""
+	}
+	return m.Bidder.Shortage(workspace, did, size)
+}
+
 // New creates the controllers, but does not start them.
 func New(ctx context.Context, c Config) (*Manager, error) {
 	m := &Manager{ready: make(chan struct{})}
@@ -142,7 +151,7 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 		m.guests.Dial = guestlogin.Login{Contracts: clients, Dialer: pdsnet.NewDialer(c.Requester.AllowPrivate)}.Dial
 		m.Requester, err = requester.New(requester.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Workers: c.Workers, Recorder: c.Recorder,
-			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets, Informers: informers, Guests: &m.guests,
+			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets, Informers: informers, Guests: &m.guests, OwnShortage: m.ownShortage,
 		})
 		add(m.Requester, err)
 		add(delivery.New(delivery.Config{

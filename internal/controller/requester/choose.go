@@ -168,6 +168,9 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 				owner := v1alpha1.ControllerOf(d.Contract)
 				no, hopeless = "it cannot start guests now"+reasonOf(offering.Unavailable), hopeless && owner != nil && owner.Kind == "EphemeralInfra"
 			}
+			if no == "" && did == d.a.DID && d.OwnShortage != "" {
+				no, hopeless = "your own offer is full: "+d.OwnShortage+"; delete a guest, or raise that key (standalone: under offer in the configuration)", false
+			}
 			if no == "" && did == d.a.DID {
 				no, hopeless = "it has not bid: your own offer may be out of capacity (see kubectl infra host, and ask for a smaller guest), "+
 					"or may not list your account among its requesters", false

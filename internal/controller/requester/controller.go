@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/market"
@@ -33,6 +34,8 @@ type Config struct {
 	Network *market.Network
 	// Secrets is the source of the guests' Secrets. It may be nil.
 	Secrets Secrets
+	// OwnShortage, if set, returns why an account's offer in this process has no room for that account's guest, or "".
+	OwnShortage func(workspace, did string, size *socialweb.MarketRfp_Size) string
 	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
 	// Clock defaults to the real clock.
@@ -108,6 +111,7 @@ func New(c Config) (*Controller, error) {
 		API: api, Remote: c.Network, Guests: sshGuests{api, c.Guests, c.Secrets}, HasPeers: api.hasPeers, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
 		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused, Vouches: ctrl.vouches.Of,
 		Poller: &market.Poller[Key]{}, Maintenance: ctrl.prober.maintenance, Failure: ctrl.prober.failure, AwakeSince: ctrl.runner.Awake.Since,
+		OwnShortage: c.OwnShortage,
 	})
 	return ctrl, nil
 }

@@ -8,6 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -164,6 +165,9 @@ func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.Comput
 	var hosts []string
 	if !s.Now.Before(a.StartedAt.Add(bidWindow)) {
 		hosts = silent
+	}
+	if r.OwnShortage != nil && slices.Contains(hosts, a.DID) {
+		s.OwnShortage = r.OwnShortage(framework.WorkspaceOf(c), a.DID, recovery.RequestOf(c, a).Size)
 	}
 	if requiresFeature(c) {
 		for _, b := range s.Bids {

@@ -84,6 +84,8 @@ type Observed struct {
 	PowerSupported *bool
 	// AwaitsPeers is true if the guest has peers, and the delivery controller has not tried to give it their list.
 	AwaitsPeers bool
+	// OwnShortage says why the requester's own offer has no room for the guest. It is empty if that is unknown.
+	OwnShortage string
 	// PrivateBidders lists the bidders whose records cannot be read because their accounts are at
 	// private addresses.
 	PrivateBidders []string

@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -89,6 +90,8 @@ type Environment struct {
 	AwakeSince func() time.Time
 	// HasPeers reports whether other contracts of the same deployment have guests.
 	HasPeers func(Key, *v1alpha1.ComputeContract) bool
+	// OwnShortage is Config.OwnShortage.
+	OwnShortage func(workspace, did string, size *socialweb.MarketRfp_Size) string
 	// AddressRefused reports whether an account is unreadable because it is at a private address.
 	AddressRefused func(did string) bool
 	// Vouches returns the accounts for which the given account has vouched. It is required if Rules
