@@ -57,6 +57,8 @@ func problem(r *fault.Rule) string {
 	switch {
 	case r.Group == "":
 		return ""
+	case r.For > 0:
+		return fmt.Sprintf("%s for %s (%s)", r.Severity, units.FormatDuration(r.For), r.Group)
 	case r.After > 0:
 		return fmt.Sprintf("%s after %s (%s)", r.Severity, units.FormatDuration(r.After), r.Group)
 	}

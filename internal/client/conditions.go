@@ -29,6 +29,7 @@ var healthyStatus = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionRestored:            metav1.ConditionTrue,
 	v1alpha1.ConditionMoving:              metav1.ConditionTrue,
 	v1alpha1.ConditionRecordEnded:         metav1.ConditionFalse,
+	v1alpha1.ConditionDiskPressure:        metav1.ConditionFalse,
 	v1alpha1.ConditionOnHold:              metav1.ConditionFalse,
 	v1alpha1.ConditionEnding:              metav1.ConditionFalse,
 	v1alpha1.ConditionSyncConflict:        metav1.ConditionFalse,

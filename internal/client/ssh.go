@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -72,6 +73,34 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 	}
 	a.Notice = notice
 	return a, nil
+}
+
+// Dial logs in to the current guest of a contract with a new key. The context limits only the login.
+func (c *Client) Dial(ctx context.Context, g GuestRef) (*guestclient.Client, error) {
+	private, public, err := GenerateSSHKey()
+	if err != nil {
+		return nil, err
+	}
+	access, err := c.SSHAccess(ctx, g, public)
+	if err != nil {
+		return nil, err
+	}
+	config, _, err := access.GuestConfig(private)
+	if err != nil {
+		return nil, err
+	}
+	return guestclient.Dial(ctx, config)
+}
+
+// Report logs in to a guest, and returns its agent's report.
+func (c *Client) Report(ctx context.Context, cc *v1alpha1.ComputeContract) (compute.Report, error) {
+	conn, err := c.Dial(ctx, DirectGuest{ComputeContract: cc})
+	if err != nil {
+		return compute.Report{}, err
+	}
+	defer conn.Close() //nolint:errcheck // the result is known
+	report, err := conn.Report(ctx)
+	return compute.Report(report), err
 }
 
 // CutUser splits [USER@]NAME. The user is empty if the argument has none.

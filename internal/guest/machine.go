@@ -23,6 +23,8 @@ const (
 	MachineLine = "computer.socialweb.guest"
 	// ContainerLine is the Unix socket that takes the place of MachineLine in a system container.
 	ContainerLine = "/run/infra-host/line"
+	// ContainerMemoryEvents is a file of a system container's cgroup that has the line "oom_kill COUNT".
+	ContainerMemoryEvents = "/run/infra-host/memory.events"
 )
 
 // ClientVersionPrefix is the prefix of the SSH identification string that the requester's clients

@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -33,6 +34,17 @@ func (s Subject) ofContract(cc *v1alpha1.ComputeContract, now time.Time) []Probl
 	}
 	service := cmp.Or(s.firstMatch(serviceRules, conditions, now), s.unrecovered(cc), s.slowStart(cc, now))
 	return append(found(service, data, s.firstMatch(contractRules, conditions, now)), s.pendingUpdates(conditions, now)...)
+}
+
+// reported returns the problems that the agent of a running guest has reported. The contract may be nil.
+func (s Subject) reported(cc *v1alpha1.ComputeContract, now time.Time) (problems []Problem) {
+	if cc == nil || compute.Departing(cc) || compute.StoppedOrStopping(cc) {
+		return nil
+	}
+	for _, condition := range compute.ReportConditions {
+		problems = append(problems, found(s.firstMatch(guestRules(fault.Group(condition)), cc.Status.Conditions, now))...)
+	}
+	return problems
 }
 
 // pendingUpdates returns the changes that have not reached a guest, with one problem for each reason.
@@ -92,7 +104,7 @@ func (s Subject) notice(cc *v1alpha1.ComputeContract) *Problem {
 
 // ofUnowned returns the problems of a ComputeContract that belongs to no deployment.
 func (s Subject) ofUnowned(cc *v1alpha1.ComputeContract, now time.Time) []Problem {
-	problems := append(s.ofContract(cc, now), found(s.notice(cc))...)
+	problems := slices.Concat(s.ofContract(cc, now), found(s.notice(cc)), s.reported(cc, now))
 	late := !compute.Placed(cc) && !cc.Status.Phase.Finished() && now.Sub(cc.CreationTimestamp.Time) >= patience
 	if (late || cc.Status.Phase == v1alpha1.ComputeFailed) && !compute.ReleaseRequested(cc) {
 		problems = append(problems, Problem{

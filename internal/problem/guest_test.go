@@ -166,3 +166,18 @@ func TestShrunkenDataIsAProblemWhileItsBackupIsKept(t *testing.T) {
 	backups[0].Generation, backups[1].Generation = 2, 2
 	require.Empty(t, List(w, now), "the owner has restored a smaller backup")
 }
+
+func TestAFullDiskIsCriticalAndAKillOrCrashIsAWarningForADay(t *testing.T) {
+	w, _, cc := runningGuest()
+	compute.ApplyReport(cc, compute.Report{UsedBytes: 1 << 30, KilledAt: now, CrashedAt: now.Add(-time.Hour)}, now)
+	summary := func(after time.Duration) (lines []string) {
+		for _, p := range List(w, now.Add(after)) {
+			lines = append(lines, strings.Join(append([]string{string(p.Severity), p.Reason}, p.Command...), " "))
+		}
+		return lines
+	}
+	const disk, memory = "critical DiskFull resize db --storage SIZE", "warning OutOfMemory resize db --memory SIZE"
+	require.Equal(t, []string{disk, "warning Crashed", memory}, summary(22*time.Hour))
+	require.Equal(t, []string{disk, memory}, summary(23*time.Hour))
+	require.Equal(t, []string{disk}, summary(24*time.Hour))
+}

@@ -47,6 +47,9 @@ var verdicts = []struct {
 	{onGuest, "Healthy=False", "CheckFailed", ""},
 	{onGuest, "Healthy=Unknown", "ChecksPending", ""},
 	{onGuest, "RoutesOpen=False", "PortClosed", ""},
+	{onGuest, "DiskPressure=True", "DiskAlmostFull DiskFull", ""},
+	{onGuest, "MemoryPressure=True", "OutOfMemory", ""},
+	{onGuest, "GuestCrashed=True", "Crashed", ""},
 	{onGuest, "GuestReachable=True", "", "GuestReachable"},
 	{onGuest, "GuestReachable=False", "GuestUnreachable", ""},
 	{onGuest, "FailureConfirmed=True", "", "ProbeRequested ProbeFailed"},
@@ -128,11 +131,11 @@ var verdicts = []struct {
 // A collection only shows records. If it keeps a guest from running, that deployment has a problem.
 const collectionReasons = "AlreadyCollected RepoNotFound RepoNotReady Deleting Orphaning MaxItems"
 
-// withCondition returns a workspace in which one object has had a condition for a day.
+// withCondition returns a workspace in which one object has had a condition for almost a day.
 func withCondition(on carrier, condition, reason string) *Workspace {
 	w, infra, cc := runningGuest()
 	kind, status, _ := strings.Cut(condition, "=")
-	c := metav1.Condition{Type: kind, Status: metav1.ConditionStatus(status), Reason: reason, Message: "details", LastTransitionTime: ago(24 * time.Hour)}
+	c := metav1.Condition{Type: kind, Status: metav1.ConditionStatus(status), Reason: reason, Message: "details", LastTransitionTime: ago(23 * time.Hour)}
 	state := &infra.Status.States[0]
 	switch on {
 	case onRequest:

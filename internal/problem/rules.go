@@ -28,9 +28,9 @@ type rule struct {
 	reason string
 	// harmless lists the reasons that are no problem, or that another problem covers.
 	harmless []string
-	// after is how long the condition must have lasted.
-	after    time.Duration
-	severity Severity
+	// after is how long the condition must have lasted. If lasts is set, the problem ends that long after its start.
+	after, lasts time.Duration
+	severity     Severity
 	// In command, the word NAME stands for the object.
 	remedy, command string
 }
@@ -41,7 +41,7 @@ const isTrue, isFalse, isUnknown = metav1.ConditionTrue, metav1.ConditionFalse, 
 func guestRules(group fault.Group) (rules []rule) {
 	for i := range fault.Rules {
 		if r := &fault.Rules[i]; r.Group == group {
-			rules = append(rules, rule{r.Condition, r.Status, r.Reason, r.Except, r.After, r.Severity, r.Remedy, r.Command})
+			rules = append(rules, rule{r.Condition, r.Status, r.Reason, r.Except, r.After, r.For, r.Severity, r.Remedy, r.Command})
 		}
 	}
 	return rules
@@ -102,7 +102,7 @@ const loginRemedy = "Log in again with `infra-apiserver standalone login`, or in
 func (s Subject) firstMatch(rules []rule, conditions []metav1.Condition, now time.Time) *Problem {
 	for _, r := range rules {
 		when := fault.When{Condition: r.condition, Status: r.status, Reason: r.reason, Except: r.harmless}
-		if c := when.Find(conditions); c != nil && (r.after == 0 || now.Sub(c.LastTransitionTime.Time) >= r.after) {
+		if c := when.Find(conditions); c != nil && r.appliesAt(now.Sub(c.LastTransitionTime.Time)) {
 			return &Problem{
 				Subject: s, Reason: c.Reason, Severity: r.severity, Message: c.Message, Since: c.LastTransitionTime.Time,
 				Remedy: r.remedy, Command: s.command(r.command),
@@ -110,6 +110,11 @@ func (s Subject) firstMatch(rules []rule, conditions []metav1.Condition, now tim
 		}
 	}
 	return nil
+}
+
+// appliesAt reports whether a condition of the given age is a problem.
+func (r *rule) appliesAt(age time.Duration) bool {
+	return (r.after == 0 || age >= r.after) && (r.lasts == 0 || age < r.lasts)
 }
 
 // command splits a command into words, and replaces the word NAME with the subject.

@@ -1,11 +1,15 @@
 package problem
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -74,4 +78,23 @@ func (w *Workspace) InTransition(subjects []Subject) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// RefreshReports asks the subjects' guests for their reports, which the stored conditions repeat only for a guest
+// with checks or backups. It keeps the stored conditions of a guest that does not answer before ctx ends.
+func (w *Workspace) RefreshReports(ctx context.Context, contracts *client.Client, subjects []Subject, now time.Time) {
+	var reads sync.WaitGroup
+	for name, stored := range w.Contracts {
+		if !compute.Held(stored) || compute.Unreachable(stored) || !slices.ContainsFunc(subjects, w.SubjectOfContract(name).Concerns) {
+			continue
+		}
+		cc := stored.DeepCopy()
+		w.Contracts[name] = cc
+		reads.Go(func() {
+			if report, err := contracts.Report(ctx, cc); err == nil {
+				compute.ApplyReport(cc, report, now)
+			}
+		})
+	}
+	reads.Wait()
 }

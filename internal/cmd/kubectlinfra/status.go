@@ -15,6 +15,9 @@ import (
 // loginStatusTimeout limits how long the search for a guest's problems can delay a login.
 const loginStatusTimeout = 2 * time.Second
 
+// reportTimeout limits how long a guest that does not answer can delay its status.
+const reportTimeout = 3 * time.Second
+
 // statusOptions contains the flags of `kubectl infra status`.
 type statusOptions struct {
 	Streams
@@ -30,7 +33,7 @@ func newStatus(f *factory, s Streams) *cobra.Command {
 		SuggestFor: []string{"info"},
 		Short:      "Show what needs attention",
 		Long: "Show the problems of your guests, accounts and offers, each with its deadline and a remedy. With names, show only the " +
-			"problems of those guests. The exit code is 1 if there is a problem.\n\n" +
+			"problems of those guests, and ask them whether they have run out of disk space or memory. The exit code is 1 if there is a problem.\n\n" +
 			"A guest that was lost with some of its data stays a problem for seven days, or until you dismiss the loss.",
 		Example: "  kubectl infra status\n  kubectl infra status db -o json\n  kubectl infra status db --dismiss",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -97,6 +100,9 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 			return nil, err
 		}
 	}
+	if err := o.refreshReports(ctx, f, c, w, subjects); err != nil {
+		return nil, err
+	}
 	if o.dismiss {
 		if err := o.dismissLosses(ctx, c, w, subjects); err != nil {
 			return nil, err
@@ -109,6 +115,20 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 		}
 	}
 	return problems, nil
+}
+
+func (o *statusOptions) refreshReports(ctx context.Context, f *factory, c *client.Client, w *problem.Workspace, subjects []problem.Subject) error {
+	if len(subjects) == 0 {
+		return nil
+	}
+	contracts, err := f.contracts(c)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	w.RefreshReports(ctx, contracts, subjects, o.Clock.Now())
+	return nil
 }
 
 func (o *statusOptions) selected(w *problem.Workspace, subjects []problem.Subject) []problem.Problem {

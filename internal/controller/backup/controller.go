@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -54,6 +55,8 @@ type Config struct {
 	AllowPrivateStorage bool
 	// Guests is the pool that the controllers share.
 	Guests *guestlogin.Guests
+	// ReadReport, if set, reads the agent's report over the connection of each backup.
+	ReadReport func(context.Context, *v1alpha1.ComputeContract, *guestclient.Client)
 	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
 }
@@ -93,7 +96,7 @@ func New(c Config) (*Controller, error) {
 	}
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: api, Clock: clock.RealClock{}, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder, Secrets: c.Secrets,
-		Guests:  checkedGuests{SSHGuests(c.Guests.Dial), &c.Guests.Locks},
+		Guests:  checkedGuests{SSHGuests(c.Guests.Dial).reporting(c.ReadReport), &c.Guests.Locks},
 		Storage: places, DirectoryLost: places.directoryLost, Manifest: api.manifest, Orphan: api.orphan,
 		DirectoryEmptied: func(ctx context.Context, workspace string) (bool, error) {
 			return places.directoryEmptied(ctx, workspace, api.informer.GetStore().List())

@@ -22,6 +22,17 @@ const (
 // SSHGuests implements Guests with a function that logs in over SSH.
 type SSHGuests func(context.Context, *v1alpha1.ComputeContract) (*client.Client, error)
 
+// reporting returns guests that pass each new connection to a function, which reads the agent's report.
+func (dial SSHGuests) reporting(read func(context.Context, *v1alpha1.ComputeContract, *client.Client)) SSHGuests {
+	return func(ctx context.Context, c *v1alpha1.ComputeContract) (*client.Client, error) {
+		conn, err := dial(ctx, c)
+		if err == nil && read != nil && c.Spec.DataRole == v1alpha1.DataActive {
+			read(ctx, c, conn)
+		}
+		return conn, err
+	}
+}
+
 // Open implements Guests.
 func (dial SSHGuests) Open(ctx context.Context, c *v1alpha1.ComputeContract) (Guest, error) {
 	login, cancel := context.WithTimeout(ctx, callTimeout)

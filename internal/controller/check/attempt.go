@@ -30,6 +30,7 @@ const (
 type Guest interface {
 	ExitCode(ctx context.Context, args []string) (int, error)
 	DialPort(ctx context.Context, port int) (net.Conn, error)
+	Reporter
 	guestlogin.Conn
 }
 

@@ -1,5 +1,5 @@
 // Package check runs the checks of ComputeContracts over SSH, and reports the conditions Healthy and
-// RoutesOpen. It writes nothing else, so a check cannot end a guest.
+// RoutesOpen, and those of the agent's report. It writes nothing else, so a check cannot end a guest.
 //
 // A running guest has a monitor, with one goroutine for each check and each route's
 // port. The reconciler starts and stops monitors, and stores their results. A new monitor has no results,
@@ -17,6 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -55,8 +56,16 @@ func New(config Config) (*Controller, error) {
 		clients: clients, informers: config.Informers, informer: config.Informers.ComputeContracts(),
 		runner: framework.NewRunner[key]("infra_check", 0, clock.RealClock{}),
 	}
-	c.reconciler = NewReconciler(c, monitorsWith(config.Guests, c.runner.Queue.Add), clock.RealClock{})
+	c.reconciler = NewReconciler(c, monitorsWith(config.Guests, c.runner.Queue.Add, c.ReadReport), clock.RealClock{})
 	return c, nil
+}
+
+// ReadReport reads the report of a contract's guest over an open connection, and stores it in the background.
+func (c *Controller) ReadReport(ctx context.Context, cc *v1alpha1.ComputeContract, conn Reporter) {
+	k := key(cache.NewObjectName(framework.WorkspaceOf(cc), cc.Name))
+	if c.reconciler.readReport(ctx, k, cc.UID, conn) {
+		c.runner.Queue.Add(k)
+	}
 }
 
 // Ready returns a channel that is closed when the cache has synced.
@@ -74,7 +83,7 @@ func (c *Controller) Run(ctx context.Context) error {
 
 func (c *Controller) changed(old, current any) {
 	for _, o := range []any{old, current} {
-		if cc, ok := o.(*v1alpha1.ComputeContract); ok && relevant(cc) {
+		if cc, ok := o.(*v1alpha1.ComputeContract); ok && (relevant(cc) || compute.HasReportCondition(cc)) {
 			c.runner.Queue.Add(key(cache.MetaObjectToName(cc)))
 			return
 		}

@@ -72,16 +72,20 @@ type monitor struct {
 	// changed is called after a result has changed.
 	changed func()
 	stop    func()
+	// readReport reads the guest's report over a connection that an attempt uses.
+	readReport func(context.Context, Reporter)
 
 	mu            sync.Mutex
 	checks, ports []Result
+	reportDue     time.Time
 }
 
 // monitorsWith returns Monitors that use the connections and the locks of a pool.
-func monitorsWith[C Guest](pool *guestlogin.Pool[C], enqueue func(key)) Monitors {
+func monitorsWith[C Guest](pool *guestlogin.Pool[C], enqueue func(key), readReport func(context.Context, *v1alpha1.ComputeContract, Reporter)) Monitors {
 	return func(ctx context.Context, c *v1alpha1.ComputeContract, startingSince time.Time) Monitor {
 		m := &monitor{plan: planFor(c), locks: &pool.Locks, changed: func() { enqueue(key(cache.MetaObjectToName(c))) }}
 		m.borrow = func(ctx context.Context) (Guest, func(), error) { return pool.Borrow(ctx, c) }
+		m.readReport = func(ctx context.Context, conn Reporter) { readReport(ctx, c, conn) }
 		m.start(ctx, startingSince)
 		return m
 	}
@@ -171,7 +175,22 @@ func (m *monitor) attempt(ctx context.Context, check *v1alpha1.Check) error {
 		return errDisconnected
 	}
 	defer release()
+	if m.takeReportTurn() {
+		m.readReport(ctx, guest)
+	}
 	return Attempt(ctx, guest, check)
+}
+
+// takeReportTurn reports whether this attempt also reads the guest's report.
+func (m *monitor) takeReportTurn() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now().Round(time.Second) // as the attempts are scheduled
+	if now.Before(m.reportDue) {
+		return false
+	}
+	m.reportDue = now.Add(reportInterval)
+	return true
 }
 
 func (m *monitor) publish(slot *Result, r Result) {

@@ -43,6 +43,7 @@ type Reconciler struct {
 	monitors Monitors
 	clock    clock.PassiveClock
 	memories sync.Map // key → *memory, which only the key's reconcile uses
+	reports  sync.Map // key → *receivedReport
 }
 
 // NewReconciler returns a Reconciler.
@@ -81,6 +82,9 @@ func (r *Reconciler) stop() {
 func (r *Reconciler) Reconcile(ctx context.Context, k key) (time.Time, error) {
 	found, _ := r.memories.LoadOrStore(k, &memory{})
 	m, c := found.(*memory), r.Contract(k)
+	if written, err := r.storeReport(ctx, k, c); written || err != nil {
+		return time.Time{}, err // The write causes another reconcile.
+	}
 	if c == nil || !relevant(c) || !keepsGuest(c) {
 		m.stopMonitor()
 		r.memories.Delete(k)

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -34,6 +35,9 @@ type world struct {
 	hangs, paused, portClosed  bool
 	exitCode, logins, attempts int
 	session                    *session
+	// report is nil if the agent is from an earlier release.
+	report      *guest.Report
+	reportReads int
 }
 
 // simulate runs a test with a guest that has one exec check with the default settings.
@@ -59,7 +63,13 @@ func (w *world) restart() {
 	}
 	w.pool.Close()
 	w.pool.Dial = w.dial
-	w.reconciler = NewReconciler(w, monitorsWith(&w.pool, w.enqueue), clock.RealClock{})
+	w.reconciler = NewReconciler(w, monitorsWith(&w.pool, w.enqueue, w.readReport), clock.RealClock{})
+}
+
+func (w *world) readReport(ctx context.Context, c *v1alpha1.ComputeContract, conn Reporter) {
+	if w.reconciler.readReport(ctx, key{}, c.UID, conn) {
+		w.enqueue(key{})
+	}
 }
 
 func (w *world) enqueue(key) {
@@ -153,6 +163,15 @@ func (s *session) DialPort(context.Context, int) (net.Conn, error) {
 	}
 	conn, _ := net.Pipe()
 	return conn, nil
+}
+
+func (s *session) Report(context.Context) (guest.Report, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reportReads++; s.report == nil {
+		return guest.Report{}, client.ErrAgentTooOld
+	}
+	return *s.report, nil
 }
 
 func (s *session) Done() <-chan struct{} { return s.done }

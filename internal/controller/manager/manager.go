@@ -27,9 +27,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
 	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/relay"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Config selects and configures the controllers. The zero value runs none and allows no private addresses.
@@ -157,11 +159,15 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 		add(delivery.New(delivery.Config{
 			Contracts: contracts, Workspaces: c.Workspaces, Informers: informers, Guests: &m.guests, Secrets: c.Secrets, Bidders: m.Requester.Bidders,
 		}))
-		add(check.New(check.Config{Contracts: contracts, Workspaces: c.Workspaces, Informers: informers, Guests: &m.guests}))
+		checks, err := check.New(check.Config{Contracts: contracts, Workspaces: c.Workspaces, Informers: informers, Guests: &m.guests})
+		add(checks, err)
 		// The backup controller keeps its own number of workers, because each worker holds a transfer's buffers.
 		add(backup.New(backup.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets, Informers: informers, Guests: &m.guests,
 			Directory: c.Backups.Dir, S3Config: c.Backups.S3Config, WorkspaceMaxBytes: c.Backups.WorkspaceMaxBytes, AllowPrivateStorage: c.Backups.AllowPrivate,
+			ReadReport: func(ctx context.Context, cc *v1alpha1.ComputeContract, conn *client.Client) {
+				checks.ReadReport(ctx, cc, conn)
+			},
 		}))
 	}
 	if b := c.Backups; c.KCP != nil && cmp.Or(b.Dir, b.S3Config) != "" && b.WorkspaceMaxBytes == 0 {

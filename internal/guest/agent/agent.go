@@ -48,6 +48,8 @@ type Config struct {
 	System bool
 	// Machine is true in a guest of the provider qemu or container.
 	Machine bool
+	// Confinement decides what the guest's reports contain.
+	Confinement Confinement
 	// Notify sends a message to a provider that cannot read the state directory. It is nil for
 	// other providers.
 	Notify func(guest.HostMessage)
@@ -112,6 +114,8 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	a.Notify(guest.HostMessage{HostKey: strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key.PublicKey())))})
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
+	reports := a.beginReports()
+	go reports.Run(background)
 	go a.processes.Run(background)
 	go a.watchPowerOffSignals(background)
 	if err := linkCommands(); err != nil {
@@ -149,7 +153,7 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 		Keys: func(user *account.Account, client net.Addr) []authorized.Line {
 			return a.keys(background, user, client)
 		},
-		HostKey: key, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand, Maintenance: Maintenance, Peers: a.peers,
+		HostKey: key, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand, Maintenance: Maintenance, Peers: a.peers, Report: reports.Report,
 		Delegate: func(ctx context.Context, conn *net.TCPConn) bool {
 			// In maintenance and in a fenced guest, sshd and PAM may lack the file systems and services that they require.
 			return Maintenance() == "" && !freeze.Fenced() && a.usesOpenSSH() && !selinux.Enforcing() && a.openSSH.Serve(ctx, conn)
@@ -162,14 +166,15 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 		go a.awaitHandOver(background, port, key.PublicKey())
 	}
 
+	how := Stopped
 	select {
 	case err := <-failed:
 		return Stopped, err
 	case <-ctx.Done():
-		return Stopped, a.shutDown(ctx, Stopped)
-	case how := <-a.end:
-		return how, a.shutDown(ctx, how)
+	case how = <-a.end:
 	}
+	reports.End() // A shutdown that times out is no crash.
+	return how, a.shutDown(ctx, how)
 }
 
 // resetInherited resets the umask, open files and ignored signals that the agent inherited from its

@@ -7,8 +7,8 @@ import (
 )
 
 // startID identifies this start of the guest. The ID stays the same if only the agent restarts. The
-// kernel's boot ID alone would miss the restart of a container, because a container has the boot ID
-// of its host.
+// kernel's boot ID alone would miss the restart of a sandbox or a pod, which have the boot ID
+// of their host.
 func startID() string {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // either part can be missing
 	stat, _ := os.ReadFile("/proc/1/stat")

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
@@ -104,5 +106,37 @@ func TestEndlessOutput(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "too much output") {
 			t.Errorf("got %v, want the output limit", err)
 		}
+	}
+}
+
+func TestAReportIsBoundedAndOptional(t *testing.T) {
+	t.Parallel()
+	key, replies := testguest.NewKey(t), make(chan string, 1)
+	endpoint := serveOnce(t, func(conn net.Conn) {
+		config := &ssh.ServerConfig{NoClientAuth: true}
+		config.AddHostKey(key)
+		if _, _, global, err := ssh.NewServerConn(conn, config); err == nil {
+			for request := range global {
+				reply := ""
+				if request.Type == guest.ReportRequest {
+					reply = <-replies
+				}
+				_ = request.Reply(reply != "", []byte(reply)) // the client reports a failure
+			}
+		}
+	})
+	c, err := client.Dial(t.Context(), client.Config{Endpoint: endpoint, HostKeys: []string{line(key)}, Signer: key})
+	require.NoError(t, err)
+	defer func() { _ = c.Close() }()
+	for reply, want := range map[string]error{
+		"":                    client.ErrAgentTooOld,
+		`{"usedBytes": -1}`:   client.ErrRefused,
+		`{"killedAt": "now"}`: client.ErrRefused,
+		`{"laterField": 1}`:   nil,
+		`{"laterField": "` + strings.Repeat("x", 5000) + `"}`: client.ErrRefused,
+	} {
+		replies <- reply
+		_, err := c.Report(t.Context())
+		require.ErrorIs(t, err, want, "%.40s", reply)
 	}
 }

@@ -81,6 +81,7 @@ func serve(s streams, args []string) (int, error) {
 	if ended, err := reportPowerOff(config.State, end); ended || err != nil {
 		return 0, err // the guest has powered itself off, and was restarted by a supervisor that is unaware of that
 	}
+	config.Confinement = agent.Pod
 	if err := runAgent(config); err != nil {
 		return 0, err
 	}

@@ -82,7 +82,8 @@ func runMachine(config agent.Config, console string) error {
 		config.Notify(guest.HostMessage{End: end})
 		return powerMachine(agent.PoweredOff)
 	}
-	if !inSystemContainer() {
+	if config.Confinement = agent.SystemContainer; !inSystemContainer() {
+		config.Confinement = agent.VirtualMachine
 		go clock.Keep(ctx)
 	}
 	how, err := agent.Run(ctx, config)

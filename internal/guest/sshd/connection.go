@@ -1,12 +1,14 @@
 package sshd
 
 import (
+	"encoding/json"
 	"net"
 	"sync"
 
 	"golang.org/x/crypto/ssh"
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/account"
 	"socialweb.computer/infra-apiserver/internal/guest/authorized"
 )
@@ -59,11 +61,21 @@ func (c *connection) global(requests <-chan *ssh.Request) {
 			ok = c.listenOnSocket(request.Payload)
 		case "cancel-streamlocal-forward@openssh.com":
 			ok = c.unlistenOnSocket(request.Payload)
+		case guest.ReportRequest:
+			ok, answer = c.report()
 		}
 		if request.WantReply {
 			_ = request.Reply(ok, answer)
 		}
 	}
+}
+
+func (c *connection) report() (ok bool, answer []byte) {
+	if c.server.Report == nil {
+		return false, nil
+	}
+	answer, err := json.Marshal(c.server.Report())
+	return err == nil, answer
 }
 
 // close closes the connection's forwarding listeners.

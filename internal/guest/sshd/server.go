@@ -35,6 +35,8 @@ type Config struct {
 	Delegate func(ctx context.Context, conn *net.TCPConn) bool
 	// Maintenance, if set, returns the mode that the server reports in its identification and at each login.
 	Maintenance func() guest.Maintenance
+	// Report, if set, answers guest.ReportRequest.
+	Report func() guest.Report
 	// Peers, if set, serves the logins of guest.PeerUser, which can use nothing else of this server.
 	Peers interface {
 		Admits(key ssh.PublicKey) bool

@@ -45,9 +45,10 @@ func (w *When) Find(conditions []metav1.Condition) *metav1.Condition {
 
 // Problem says how a condition appears in the list of problems.
 type Problem struct {
-	// After is how long the condition must have lasted.
-	After    time.Duration
-	Severity Severity
+	// After is how long the condition must have lasted. If For is set, the problem ends that long after the
+	// condition's transition.
+	After, For time.Duration
+	Severity   Severity
 	// Command has the arguments of `kubectl infra`, in which NAME stands for the object. It is optional.
 	Remedy, Command string
 }
@@ -55,7 +56,7 @@ type Problem struct {
 // Group contains the problems of which the first hides the others, because they are usually its consequences.
 type Group string
 
-// These are the groups. Each condition of a delivery is also a group of its own.
+// These are the groups. Each condition of a delivery or of the agent's report is also a group of its own.
 const (
 	Offline  Group = "offline"
 	Service  Group = "service"

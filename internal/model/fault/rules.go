@@ -14,6 +14,9 @@ import (
 // Patience is how long a step that normally takes seconds may last.
 const Patience = 5 * time.Minute
 
+// EventDuration is how long a kill for lack of memory or a crash remains a problem.
+const EventDuration = 24 * time.Hour
+
 const (
 	isTrue, isFalse, isUnknown = metav1.ConditionTrue, metav1.ConditionFalse, metav1.ConditionUnknown
 	reconciling, stalled       = health.ConditionReconciling, health.ConditionStalled
@@ -22,6 +25,7 @@ const (
 
 	wrongPower  = "are not in the requested power state"
 	unmetChecks = "do not pass their checks"
+	moreDisk    = "Log in and delete files, or give the guest a larger disk"
 )
 
 // PowerReasons are the reasons of PowerApplied and GuestStopped.
@@ -39,7 +43,7 @@ var harmlessDataReasons = []string{
 // Rules is the table, in the order of priority. For each effect, the first rule that has it and selects a condition applies.
 var Rules = slices.Concat(hostRules, serviceRules,
 	deliveryRules(v1alpha1.ConditionConnectionsCurrent), deliveryRules(v1alpha1.ConditionKeysCurrent), deliveryRules(v1alpha1.ConditionSecretCurrent),
-	checkRules, otherRules)
+	checkRules, reportRules, otherRules)
 
 // A power request comes before a stop, because it may be the remedy for that stop.
 var hostRules = []Rule{{
@@ -107,6 +111,25 @@ var checkRules = []Rule{{
 }, {
 	When: When{Condition: v1alpha1.ConditionRoutesOpen, Status: isFalse}, Owner: check,
 	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Correct the route's port, or log in and start the service", Command: "ssh NAME"},
+}}
+
+// These faults do not affect Ready, because the move that repairs them would wait for it.
+var reportRules = []Rule{{
+	When: When{Condition: v1alpha1.ConditionDiskPressure, Status: isTrue, Reason: v1alpha1.ReasonDiskAlmostFull}, Owner: check,
+	Group: v1alpha1.ConditionDiskPressure, Problem: Problem{Severity: Warning, Remedy: moreDisk, Command: "resize NAME --storage SIZE"},
+}, {
+	When: When{Condition: v1alpha1.ConditionDiskPressure, Status: isTrue}, Owner: check,
+	Group: v1alpha1.ConditionDiskPressure, Problem: Problem{Severity: Critical, Remedy: moreDisk, Command: "resize NAME --storage SIZE"},
+}, {
+	When: When{Condition: v1alpha1.ConditionMemoryPressure, Status: isTrue}, Owner: check,
+	Group: v1alpha1.ConditionMemoryPressure, Problem: Problem{
+		For: EventDuration, Severity: Warning, Remedy: "Raise the service's own limit if it has one, or give the guest more memory", Command: "resize NAME --memory SIZE",
+	},
+}, {
+	When: When{Condition: v1alpha1.ConditionGuestCrashed, Status: isTrue}, Owner: check,
+	Group: v1alpha1.ConditionGuestCrashed, Problem: Problem{
+		For: EventDuration, Severity: Warning, Remedy: "Check that the services and their data are intact. If the guest crashes again, ask the host for the cause",
+	},
 }}
 
 var otherRules = []Rule{{

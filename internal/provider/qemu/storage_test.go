@@ -85,3 +85,8 @@ func TestAReadOnlyVolumeIsNamed(t *testing.T) {
 	must(t, syscall.Mount("", dir, "", syscall.MS_REMOUNT, ""))
 	require.Empty(t, p.Health(t.Context(), nil))
 }
+
+func TestAMachineReportsThatItHasRunOut(t *testing.T) {
+	dir := t.TempDir()
+	testmachine.Rent(t, dir, "web", workload(t)).RunOut(t, start(t, dir))
+}
