@@ -340,7 +340,7 @@ e2e-qemu: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run guests as
 	$(E2E_TEST) -timeout 60m ./internal/provider/qemu/... ./internal/guest/disk ./test/qemu
 
 .PHONY: e2e-containers
-e2e-containers: needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 ## Run guests as system containers, and test their limits (requires root)
+e2e-containers: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run guests as system containers, and test their limits (requires root)
 	$(E2E_TEST) -timeout 30m ./internal/provider/container
 
 .PHONY: e2e-debian

@@ -77,7 +77,9 @@ END
   install -t "$work/$server" artifacts/package/kubectl_complete-infra
   cp -r "$work/completions" "$work/$server"
   archive "$server" "$server.tar.gz"
-  (cd "$work/$server" && ARCH=$arch "$root/bin/nfpm" package --config ../package/nfpm.yaml --target "../out/infra-apiserver_${VERSION#v}_$arch.deb" >/dev/null)
+  qemu=
+  [ "$arch" != amd64 ] || qemu="qemu-system-x86, qemu-utils"
+  (cd "$work/$server" && ARCH=$arch QEMU_PACKAGES=$qemu "$root/bin/nfpm" package --config ../package/nfpm.yaml --target "../out/infra-apiserver_${VERSION#v}_$arch.deb" >/dev/null)
 done
 
 cp -r artifacts/deploy/helm/infra-apiserver "$work"

@@ -38,7 +38,7 @@ mount "${loop}p1" root
 packages=(
   linux-image-cloud-amd64 zstd grub-cloud-amd64 systemd-sysv udev dbus dbus-user-session libpam-systemd libnss-myhostname
   cloud-init cloud-guest-utils e2fsprogs netplan.io ifupdown iproute2 openssh-server sudo ufw nftables
-  curl ca-certificates gpg procps tzdata
+  curl ca-certificates gpg procps tzdata dosfstools iputils-ping linux-sysctl-defaults netbase
 )
 mmdebstrap --quiet --mode=root --variant=apt --include="${packages[*]}" \
   --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
@@ -68,6 +68,8 @@ chroot root systemctl --quiet mask networking.service apt-daily.timer apt-daily-
 chroot root grub-install --target=i386-pc "$loop"
 chroot root update-grub
 sed -i 's,root=/dev/loop[^ ]*,root=LABEL=root,' root/boot/grub/grub.cfg
+# As in Debian's image, this flag makes each upgrade of GRUB install it on the disk.
+touch root/etc/grub.d/enable_cloud
 umount root/{dev,proc,sys}
 if [ -n "$copy" ]; then cp -aT root "$copy"; fi
 fstrim root || true # it only makes the image smaller

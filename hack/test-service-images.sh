@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Derives two images for test/services from DIR/cloud.qcow2. In both, the recipes in examples/ work without a network.
 #
-#   services-bare.qcow2        has an apt repository on its disk, with the packages of the recipes and of a host
+#   services-bare.qcow2        has an apt repository on its disk, with the packages of the recipes, of a host and of an upgrade
 #   services-installed.qcow2   has the recipes' packages installed, with their units disabled, and boots without cloud-init
 #
 # Requires root, loop devices and the packages of `hack/packages.sh install qemu`.
@@ -21,6 +21,9 @@ chmod 755 "$work"
 cd "$work"
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
 packages=(postgresql docker.io docker-cli docker-compose)
+# A test of containers upgrades these packages, and adds the services that Debian's image also has.
+upgraded=(grub-cloud-amd64 grub-pc-bin grub-efi-amd64-bin grub2-common systemd udev)
+published=(apparmor cloud-initramfs-growroot libnss-resolve polkitd systemd-resolved systemd-timesyncd unattended-upgrades uuid-runtime)
 
 attach() {
   mount -o loop,offset=$((8192 * 512)) disk root
@@ -46,7 +49,7 @@ attach
 # mmdebstrap unpacks Redis with its libraries. Its apt then downloads the packages that the cloud image lacks.
 mmdebstrap --quiet --mode=root --variant=extract --include=redis-server,base-files \
   --extract-hook="APT_CONFIG=\$MMDEBSTRAP_APT_CONFIG apt-get -qq --download-only -o Dir::State::status=$work/root/var/lib/dpkg/status \
-    -o Dir::Cache::archives=$work/debs -o APT::Sandbox::User=root install ${packages[*]} crun apparmor" trixie redis
+    -o Dir::Cache::archives=$work/debs -o APT::Sandbox::User=root --reinstall install ${packages[*]} ${upgraded[*]} ${published[*]} crun" trixie redis
 
 # The packages are stored without compression, which is slow on an emulated machine.
 repository=root/opt/packages

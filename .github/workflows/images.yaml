@@ -26,9 +26,11 @@ jobs:
         go-version: "1.26"
     - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends ${{ matrix.packages }}
     - run: make build
-    - name: Run Docker in a guest
+    - name: Upgrade a guest, and run Docker in it
       run: |
         sudo bin/infra-apiserver dev --guests=${{ matrix.guests }} 2>&1 | tee dev.log &
         timeout 120 sh -c 'until grep -qs ^ready dev.log; do sleep 1; done'
         sudo bin/kubectl-infra --kubeconfig .infra/admin.kubeconfig run ${{ matrix.flags }} -- \
-          'systemctl is-system-running --wait && apt-get update && apt-get install --yes docker.io docker-cli && docker run hello-world'
+          'export DEBIAN_FRONTEND=noninteractive; systemctl is-system-running --wait && apt-get update && apt-get full-upgrade --yes &&
+           apt-get install --yes --reinstall systemd $(dpkg --get-selections "grub*" | cut -f 1) &&
+           apt-get install --yes docker.io docker-cli && docker run --init hello-world'

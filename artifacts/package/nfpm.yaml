@@ -10,7 +10,8 @@ description: |
   Runs the API server and its controllers as one service, and contains the
   kubectl plugin. Run "infra-apiserver standalone setup --help" to start.
 depends: [ca-certificates, openssh-client]
-recommends: [qemu-system-x86, qemu-utils, e2fsprogs, crun]
+# QEMU_PACKAGES is empty on arm64, where only containers run.
+recommends: [e2fsprogs, crun, "${QEMU_PACKAGES}"]
 suggests: [bash-completion]
 contents:
 - {src: infra-apiserver, dst: /usr/bin/infra-apiserver}

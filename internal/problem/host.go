@@ -18,6 +18,9 @@ var harmlessCodes = []string{
 	"SecretsUnsupported", "SecretUnknown", "TenantRefused", "NoRoom", "PortTaken", "StopsAtOnce",
 }
 
+// codeDiskNotGrown is the only diagnostic code of a guest that still works.
+const codeDiskNotGrown = "DiskNotGrown"
+
 // reasonOfferEnding means that a deleted offer waits for its guests to end.
 const reasonOfferEnding = "Ending"
 
@@ -59,6 +62,9 @@ func ofHosted(code string, guests []*hosting.ManagedDeployment) Problem {
 	p := Problem{
 		Subject: Subject{Object: "manageddeployments", Kind: client.ManagedDeployments.Name}, Reason: code, Severity: Critical,
 		Message: "the hosted guest " + first.Name + " is affected", Remedy: "Remove the cause, and check the hosted guests", Command: []string{"host"},
+	}
+	if code == codeDiskNotGrown {
+		p.Severity = Warning
 	}
 	if len(guests) > 1 {
 		p.Message = fmt.Sprintf("%d hosted guests, such as %s, are affected", len(guests), first.Name)

@@ -124,7 +124,7 @@ var verdicts = []struct {
 	{onOffer, "WarmPoolReady=False", "BootFailed Unsupported", "Filling NoCapacity OfferInactive ImageDownloading"},
 	{onHosted, "Ready=False", "", "Stopped Suspended PoweredOff PowerCut Paused Deleting"},
 	{onHosted, "Booted=False", "", "NotResponding"}, // The requester has the problem.
-	{asCode, "Ready=False", "LedgerMissing LedgerAhead DiskLost HostDiskFull HostDiskReadOnly HostLost HypervisorUnavailable " +
+	{asCode, "Ready=False", "LedgerMissing LedgerAhead DiskLost DiskNotGrown HostDiskFull HostDiskReadOnly HostLost HypervisorUnavailable " +
 		"SandboxUnavailable ImageUnavailable ProviderUnknown IdentityTaken ACodeOfAnotherProvider", strings.Join(harmlessCodes, " ")},
 }
 

@@ -29,6 +29,8 @@ const (
 	CodeDiskLost = "DiskLost"
 	// CodeDiskNotKept means that the provider does not have the kept disk that the spec names.
 	CodeDiskNotKept = "DiskNotKept"
+	// CodeDiskNotGrown means that a guest runs with its earlier, smaller disk.
+	CodeDiskNotGrown = "DiskNotGrown"
 	// CodeLedgerAhead means that the ledger contains a newer plan than the ManagedDeployment.
 	CodeLedgerAhead = "LedgerAhead"
 	// CodeLedgerMissing means that a ledger is expected and the provider does not find it.

@@ -4,8 +4,10 @@ package services
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,6 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/provider/container"
+	machinefiles "socialweb.computer/infra-apiserver/internal/provider/machine"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
@@ -40,6 +44,13 @@ func BenchmarkContainers(b *testing.B) {
 	for i := range samples + 1 { // The first guest waits for the image.
 		if w.name != "" {
 			w.infra(b, "delete")
+			testwait.Until(b, "the host is idle, and has a spare disk", func() error {
+				spares, err := filepath.Glob(machinefiles.Spare(host.guests + "/container/images/*"))
+				if err == nil && len(spares) == 0 {
+					err = fs.ErrNotExist
+				}
+				return err
+			})
 		}
 		w.name = fmt.Sprint("guest-", i)
 		began := time.Now()

@@ -31,6 +31,7 @@ systemctl start apparmor
 grep -q crun /sys/kernel/security/apparmor/profiles
 grep -qw memory /sys/fs/cgroup/cgroup.controllers
 [ ! -e /dev/kvm ]
+dpkg --field *_1.2.3_amd64.deb Recommends | grep -x 'e2fsprogs, crun, qemu-system-x86, qemu-utils'
 dpkg --fsys-tarfile *_1.2.3_amd64.deb | tar -xO ./usr/share/doc/infra-apiserver/LICENSE.dependencies | grep golang.org/x/crypto@
 if systemctl start infra-apiserver; then exit 1; fi
 echo y | script -qec "infra-apiserver standalone setup dave.test --offer-to dave.test --request-from dave.test --password-file password --image $(cat image)" |
@@ -50,6 +51,12 @@ guest 'set -e; systemctl enable --now docker; [ $(docker info --format {{.Driver
     redis-server --save 3600 1 --protected-mode no
   [ $(cat /sys/fs/cgroup/memory.max) = 1073741824 ]; grep -qx "50000 100000" /sys/fs/cgroup/system.slice/docker-*/cpu.max
   if echo max >/sys/fs/cgroup/memory.max; then exit 1; fi'
+# The host's profile for a path must not confine the guest's program at that path.
+echo '/usr/bin/sha224sum {}' | apparmor_parser --replace
+if sha224sum /etc/passwd; then exit 1; fi
+guest 'set -e; sha224sum /etc/passwd; docker run --rm --init redis:8 redis-server --version
+  if systemd-run --wait -p MemoryMax=20M tail /dev/zero; then exit 1; fi'
+kubectl-infra status web 2>&1 | grep OutOfMemory
 for i in $(seq 20); do redis 'SET key kept' | grep -c OK | grep -qx 2 && break; [ $i -lt 20 ]; sleep 3; done
 before=$(started)
 

@@ -102,6 +102,9 @@ func describeProvider(r *report, warning *provider.Warning) {
 		r.line("QEMU", "works with KVM, and isolates each machine")
 	case warning.Reason == container.ReasonSharedKernel:
 		r.line("Guests", "run as containers, which share this machine's kernel")
+		if _, others, found := strings.Cut(warning.Message, "; "); found {
+			r.line("", "%s", strings.TrimPrefix(warningLines(others), "\n"))
+		}
 	case warning.Reason == qemu.ReasonEmulated:
 		r.line("QEMU", "works without KVM%s", warningLines(warning.Message+
 			". For fast guests that share this machine's kernel, set offer.provider to container in the configuration"))

@@ -5,7 +5,6 @@
 package container
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -46,7 +46,7 @@ func New(c machinehost.Config) (*supervisor.Provider, error) {
 	if err := checkRequirements(); err != nil && !c.TolerateMissingPrograms {
 		return nil, fmt.Errorf("provider container: %w", err)
 	}
-	k := &kind{}
+	k := &kind{spares: newSpares()}
 	var err error
 	if k.Host, err = machinehost.New(c, helper, machinehost.Format{Extension: ".ext4", Import: k.importImage, Base: base}); err != nil {
 		return nil, err
@@ -62,6 +62,9 @@ type kind struct {
 	*machinehost.Host
 	// scopes is true if each helper gets its own systemd scope.
 	scopes atomic.Bool
+	// problems lists the host's shortcomings that Check has found.
+	problems atomic.Pointer[[]string]
+	spares   *spares
 }
 
 // checkRequirements is the part of Check that starts no program.
@@ -77,15 +80,34 @@ func checkRequirements() error {
 
 // Check implements supervisor.Kind. It starts a container that has no image.
 func (k *kind) Check(ctx context.Context) error {
+	problems, scopes := outdatedPrograms(ctx), machinehost.ScopeWorks(ctx, scope("probe"))
 	err := checkRequirements()
 	if err == nil {
 		err = k.runHelper(ctx, "--agent", k.Agent, "--check")
 	}
-	if err != nil {
-		return cmp.Or[error](ctx.Err(), machinehost.HostProblem(provider.CodeSandboxUnavailable, err))
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil:
+		return machinehost.HostProblem(provider.CodeSandboxUnavailable, errors.New(strings.Join(append(problems, err.Error()), "; ")))
+	case !scopes && machinehost.HasSystemd():
+		return machinehost.HostProblem(provider.CodeSandboxUnavailable, errNoScope)
+	case !scopes:
+		problems = append(problems, "the memory and CPU time of each guest's network are not limited: use a host with systemd")
 	}
-	k.scopes.Store(machinehost.ScopeWorks(ctx, scope("probe")))
-	return ctx.Err()
+	k.scopes.Store(scopes)
+	k.problems.Store(&problems)
+	return nil
+}
+
+var errNoScope = errors.New("systemd does not create the scope that limits a guest's helper: check that `systemd-run --scope true` works")
+
+// Run implements supervisor.Runner.
+func (k *kind) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	running.Go(func() { k.spares.run(ctx) })
+	k.Host.Run(ctx)
+	running.Wait()
 }
 
 // Health implements provider.HealthChecker.
@@ -131,8 +153,12 @@ func base(dir string) (string, error) {
 func (*kind) Isolation() string { return provider.IsolationContainer }
 
 // Warning implements supervisor.Inspector.
-func (*kind) Warning() *provider.Warning {
-	return &provider.Warning{Reason: ReasonSharedKernel, Message: "guests are containers that share this host's kernel: offer them only to accounts that you trust"}
+func (k *kind) Warning() *provider.Warning {
+	problems := []string{"guests are containers that share this host's kernel: offer them only to accounts that you trust"}
+	if found := k.problems.Load(); found != nil {
+		problems = append(problems, *found...)
+	}
+	return &provider.Warning{Reason: ReasonSharedKernel, Message: strings.Join(problems, "; ")}
 }
 
 // StopTimeout implements supervisor.SlowStopper.
@@ -154,6 +180,7 @@ func (k *kind) Files(g *supervisor.Guest) (map[string][]byte, error) {
 
 // Command implements supervisor.Kind.
 func (k *kind) Command(g *supervisor.Guest) []string {
+	k.spares.starting(g.Dir)
 	if k.scopes.Load() {
 		return append(scope(g.Name), k.Arguments(g, stopTimeout)...)
 	}

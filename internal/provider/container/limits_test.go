@@ -17,8 +17,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
 	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -75,7 +77,7 @@ func TestAGuestSeesNothingOfTheHostOrOfOtherGuests(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o644))
 	second.sh("touch /root/" + name + " /run/" + name + " /dev/shm/" + name + "; systemd-run sleep 86399")
 	first.sh("touch /run/own-file; mount -t tmpfs own-mount /mnt")
-	require.Equal(t, "/run/own-file", first.sh("find / -path /proc -prune -o -path /sys -prune -o '(' -name own-file -o -name "+name+" -o -type b ')' -print"))
+	require.Equal(t, "/run/own-file", first.sh("find / -fstype proc -prune -o -path /sys -prune -o '(' -name own-file -o -name "+name+" -o -type b ')' -print"))
 	first.sh("! pgrep -f 'sleep 8639[9]|infra-containe[r]'")
 	for _, refused := range []string{
 		"mknod /root/disk b 7 0", "mount -o remount,rw /run/infra-host && touch /run/infra-host/file", "chmod 777 /run/infra-host/infra-guest",
@@ -158,4 +160,35 @@ func TestAFullHostDiskPausesTheGuest(t *testing.T) {
 	r.Spec.RestartToken, r.Generation = "again", 2
 	r.apply()
 	r.sh("md5sum -c /root/sum </root/file && touch /root/writable")
+}
+
+func TestANewGuestTakesTheSpareDiskWhichGivesWayToGuests(t *testing.T) {
+	dir := testmachine.SmallDisk(t, "6g")
+	p, w := start(t, dir), workload(t, dir)
+	spare := machine.Spare(filepath.Join(dir, "images", filepath.Base(debian.file)))
+	awaitSpare := func() (info os.FileInfo) {
+		testwait.Until(t, "a spare disk", func() (err error) {
+			info, err = os.Stat(spare)
+			return err
+		})
+		return info
+	}
+	boot(t, p, dir, "first", w)
+	taken := awaitSpare()
+	second := boot(t, p, dir, "second", w)
+	disk, err := os.Stat(filepath.Join(second.Dir, machine.ContainerDisk))
+	require.NoError(t, err)
+	require.True(t, os.SameFile(taken, disk))
+
+	awaitSpare()
+	space, err := freespace.Of(dir)
+	require.NoError(t, err)
+	require.NoError(t, exec.Command("fallocate", "-l", fmt.Sprint(space.Usable()-100<<20), filepath.Join(dir, "filler")).Run())
+	second.sh("head -c 300M /dev/urandom >/root/file && sync")
+	require.NoFileExists(t, spare)
+}
+
+func TestAGuestReportsThatItHasRunOut(t *testing.T) {
+	dir := t.TempDir()
+	testmachine.Rent(t, dir, "web", workload(t, dir)).RunOut(t, start(t, dir))
 }

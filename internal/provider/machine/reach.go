@@ -46,7 +46,8 @@ func (m *Spec) OpenNetwork(ctx context.Context, c *Config) (*network.Network, er
 		_, _ = fmt.Fprintf(c.Log, "the machine cannot ping other hosts: add this user's group to net.ipv4.ping_group_range (%v)\n", err)
 	}
 	return network.New(network.Config{
-		Route: p.route, Nameserver: nameserver(), Listeners: listeners, Ping: ping, Connections: c.Limits.Connections, Bandwidth: c.Limits.Bandwidth,
+		Route: p.route, Nameserver: func() string { return nameserver("/etc/resolv.conf") },
+		Listeners: listeners, Ping: ping, Connections: c.Limits.Connections, Bandwidth: c.Limits.Bandwidth,
 	})
 }
 
@@ -165,9 +166,9 @@ func Listen(ctx context.Context, ports []Port) (map[net.Listener]uint16, error) 
 	return out, nil
 }
 
-// nameserver returns the host's first name server, or "" if the host has none.
-func nameserver() string {
-	f, err := os.Open("/etc/resolv.conf")
+// nameserver returns the first name server in a resolv.conf, or "" if it has none.
+func nameserver(path string) string {
+	f, err := os.Open(path)
 	if err != nil {
 		return ""
 	}

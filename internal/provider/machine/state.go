@@ -2,6 +2,7 @@ package machine
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -39,6 +40,22 @@ const PowerCutFile = "power-cut"
 
 // PowerWasCut reports whether the machine in a guest's directory was killed because it did not shut down in time.
 func PowerWasCut(dir string) bool { return exists(filepath.Join(dir, StateDir, PowerCutFile)) }
+
+// notGrownFile is an empty marker in the guest's directory.
+const notGrownFile = "disk-not-grown"
+
+// ReportGrowth records the result of giving the machine's disk its requested size. See [DiskNotGrown].
+func (c *Config) ReportGrowth(failure error) {
+	marker := filepath.Join(c.Dir, notGrownFile)
+	if failure == nil {
+		_ = os.Remove(marker) // it is usually missing
+		return
+	}
+	_, _ = fmt.Fprintf(c.Log, "failed to grow the disk: %v\n", errors.Join(failure, os.WriteFile(marker, nil, 0o600)))
+}
+
+// DiskNotGrown reports whether the machine in a guest's directory has started with a smaller disk than it should have.
+func DiskNotGrown(dir string) bool { return exists(filepath.Join(dir, notGrownFile)) }
 
 func exists(path string) bool {
 	_, err := os.Lstat(path)

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -145,7 +146,7 @@ func (c *cache) expire(now time.Time) error {
 		if used[e.Name()] {
 			errs = append(errs, os.Chtimes(path, time.Time{}, now))
 		} else if info, err := e.Info(); err == nil && now.Sub(info.ModTime()) > keep {
-			errs = append(errs, os.Remove(path))
+			errs = append(errs, os.RemoveAll(machine.Spare(path)), os.Remove(path))
 		}
 	}
 	return errors.Join(errs...)

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -45,7 +46,7 @@ type download struct {
 // Write implements io.Writer. It counts the bytes, and fails if the rest of the image would fill the disk.
 func (d *download) Write(p []byte) (int, error) {
 	remaining := max(0, d.total.Load()-d.received.Add(int64(len(p))))
-	if space, err := d.space(d.dir); err == nil && space.Total > 0 && space.Usable() < remaining {
+	if space, err := d.space(d.dir); err == nil && space.Total > 0 && space.Usable() < remaining && !machine.DeleteSpares(d.dir) {
 		return 0, syscall.ENOSPC
 	}
 	d.stalled.Reset(d.stallTimeout)

@@ -153,6 +153,9 @@ func (h *Host) Run(ctx context.Context) {
 	running.Wait()
 }
 
+// Reclaim implements supervisor.Reclaimer.
+func (h *Host) Reclaim() bool { return machine.DeleteSpares(h.images.dir) }
+
 // Size returns the number of cores and the bytes of memory of a guest.
 func Size(g *supervisor.Guest) (cpus int, memory int64) {
 	return max(1, int((g.CPU+999)/1000)), cmp.Or(g.Memory, defaultMemory)

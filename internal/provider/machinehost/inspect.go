@@ -16,7 +16,7 @@ const maxExcerpt = 600
 
 // Inspect implements supervisor.Inspector.
 func (*Host) Inspect(dir string) supervisor.Report {
-	r := supervisor.Report{PowerCut: machine.PowerWasCut(dir)}
+	r := supervisor.Report{PowerCut: machine.PowerWasCut(dir), DiskNotGrown: machine.DiskNotGrown(dir)}
 	if machine.Paused(dir) {
 		r.Paused = provider.CodeHostDiskFull
 	}

@@ -29,8 +29,14 @@ func Scope(helper, name string, exitTimeout time.Duration, properties ...string)
 
 // ScopeWorks reports whether this process can run a program with a prefix that Scope has returned.
 func ScopeWorks(ctx context.Context, prefix []string) bool {
-	if _, err := os.Stat("/run/systemd/system"); err != nil || os.Geteuid() != 0 { // see sd_booted(3)
+	if !HasSystemd() || os.Geteuid() != 0 {
 		return false
 	}
 	return exec.CommandContext(ctx, prefix[0], append(prefix[1:], "true")...).Run() == nil //nolint:gosec // a fixed command
+}
+
+// HasSystemd reports whether systemd manages the host. See sd_booted(3).
+func HasSystemd() bool {
+	_, err := os.Stat("/run/systemd/system")
+	return err == nil
 }

@@ -60,7 +60,7 @@ func (p *Provider) volumeProblem() *provider.Problem {
 	if problem := p.diskProblem(err); problem != nil {
 		return problem
 	}
-	if missing, err := p.config.shortage(p.config.Dir); err == nil && missing > 0 {
+	if missing, err := p.shortage(); err == nil && missing > 0 {
 		return p.diskProblem(syscall.ENOSPC)
 	}
 	return nil
@@ -117,6 +117,7 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 // report the real cause instead of starting the process. This also avoids increasing the guest's
 // restart backoff.
 func (p *Provider) checkStart() error {
+	_, _ = p.shortage() // It frees the space that gives way to a guest.
 	if space, err := p.config.space(p.config.Dir); err == nil && space.Usable() < 0 {
 		return p.diskProblem(syscall.ENOSPC)
 	}

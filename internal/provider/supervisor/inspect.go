@@ -33,6 +33,8 @@ type Report struct {
 	BootProblem string
 	// PowerCut is true if the guest's last run ended because it did not shut down in time.
 	PowerCut bool
+	// DiskNotGrown is true if the guest has started with a smaller disk than it should have.
+	DiskNotGrown bool
 	// Warning describes an isolation problem of this guest while it runs.
 	Warning provider.Warning
 }
@@ -76,6 +78,9 @@ func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
 		}
 		if report.PowerCut && g.Phase == v1alpha1.GuestStopped && g.Reason == provider.ReasonStopped {
 			g.Reason = provider.ReasonPowerCut
+		}
+		if report.DiskNotGrown && g.Phase == v1alpha1.GuestRunning {
+			g.Reason = provider.CodeDiskNotGrown
 		}
 		if report.Paused != "" && g.Phase == v1alpha1.GuestRunning {
 			g.Phase = v1alpha1.GuestLost

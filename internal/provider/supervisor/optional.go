@@ -28,6 +28,12 @@ type Flusher interface {
 	FlushSignal() (syscall.Signal, time.Duration)
 }
 
+// Reclaimer is a Kind with files that only make guests start faster. They give way before any kept disk does.
+type Reclaimer interface {
+	// Reclaim deletes these files, and reports whether there were any.
+	Reclaim() bool
+}
+
 // startKind starts the background work that the Kind requires. Close stops it.
 func (p *Provider) startKind() {
 	if k, ok := p.kind.(Runner); ok {

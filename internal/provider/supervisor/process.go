@@ -182,11 +182,24 @@ func find(dir string) *process {
 		if line, err := os.ReadFile(path); err != nil || !bytes.Contains(line, want) {
 			continue
 		}
-		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path))); err == nil {
+		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path))); err == nil && inOurNamespaces(pid) {
 			if p, ended := processOf(pid); !ended {
 				return p
 			}
 		}
 	}
 	return nil
+}
+
+// inOurNamespaces reports whether a process shares this one's user and PID namespaces. A guest's processes do not,
+// and they can choose any arguments.
+func inOurNamespaces(pid int) bool {
+	for _, kind := range []string{"user", "pid"} {
+		ours, _ := os.Readlink("/proc/self/ns/" + kind) // both are missing if the kernel lacks the kind
+		theirs, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", pid, kind))
+		if theirs != ours {
+			return false
+		}
+	}
+	return true
 }

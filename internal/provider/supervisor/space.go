@@ -44,6 +44,15 @@ func shortage(dir string) (int64, error) {
 	return missing, nil
 }
 
+// shortage is like the function of that name, but first lets the Kind free space if that is necessary.
+func (p *Provider) shortage() (int64, error) {
+	missing, err := p.config.shortage(p.config.Dir)
+	if k, ok := p.kind.(Reclaimer); ok && missing > 0 && k.Reclaim() {
+		return p.config.shortage(p.config.Dir)
+	}
+	return missing, err
+}
+
 // keptChanged triggers a measurement of the kept disks. It also starts the monitoring of free
 // space, which continues until the provider is closed.
 func (p *Provider) keptChanged() {
@@ -55,7 +64,7 @@ func (p *Provider) keptChanged() {
 
 // checkSpace evicts kept disks if space is short.
 func (p *Provider) checkSpace(ctx context.Context) {
-	missing, err := p.config.shortage(p.config.Dir)
+	missing, err := p.shortage()
 	switch {
 	case err != nil:
 	case missing > 0:

@@ -162,6 +162,7 @@ var remedies = map[string]string{
 	provider.CodeIdentityTaken:         "the identity belongs to another ManagedDeployment: recreate this one with a different identity",
 	provider.CodeDiskLost:              "guests have lost their disks and are not recreated automatically: create a new ManagedDeployment",
 	provider.CodeDiskNotKept:           "the provider keeps no such disk for this tenant, because its period has passed, it was deleted, or another guest has it: run `kubectl infra kept-disks` to list the kept disks",
+	provider.CodeDiskNotGrown:          "a guest runs with its earlier disk, because the host could not make a larger one: free as much space as the guest uses, or read the log next to its directory, and then change spec.restartToken",
 	provider.CodeLedgerAhead:           "the provider's ledger is newer than this object, as after a restore, so no guest is changed, restarted or removed: run `kubectl infra rebuild NAME` to take the spec from the ledger",
 	provider.CodeLedgerMissing:         "the provider cannot find its ledger, so no guest is created or deleted: mount the guests' volume, or check the controller's directory or namespace; if the disks are permanently lost, delete the ManagedDeployments that had them and remove their finalizers",
 	provider.CodeProviderUnknown:       "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir, --container-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",

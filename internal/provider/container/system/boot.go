@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -74,7 +75,7 @@ func (b *boot) run() error {
 	stopKilling := context.AfterFunc(link.exited, func() { _ = first.Kill() }) // The provider restarts a guest that has lost its network.
 	state, err := first.Wait()
 	stopKilling()
-	if err := cmp.Or(err, guestConsole.Close(), syncDisk()); err != nil {
+	if err := errors.Join(err, guestConsole.Close(), syncDisk()); err != nil {
 		return err
 	}
 	// In a PID namespace, reboot(2) ends the first process with one of these signals.
@@ -85,7 +86,10 @@ func (b *boot) run() error {
 	case status.Signal() == unix.SIGINT:
 		return link.end(requestRecordPowerOff)
 	case status.Signal() == unix.SIGHUP:
-		return cmp.Or(link.end(""), errReboot)
+		if err := link.end(""); err != nil {
+			return err
+		}
+		return errReboot
 	}
 	return errors.Join(fmt.Errorf("the guest's systemd has ended: %s", state), link.end(""))
 }
@@ -103,7 +107,10 @@ func (b *boot) mount(ctx context.Context) error {
 		return err
 	}
 	defer user.Close() //nolint:errcheck // nothing was written
-	return mountDisk(ctx, b.Disk, user)
+	if err := mountDisk(ctx, b.Disk, user); err != nil {
+		return err
+	}
+	return checkMountPoints(rootDir)
 }
 
 func syncDisk() error {
@@ -118,31 +125,29 @@ func syncDisk() error {
 // start starts the container, and returns its first process. It does not use `crun run`, which would stay
 // in the guest's root cgroup. systemd cannot enable controllers while that group contains a process.
 func (b *boot) start(console *os.File) (*os.Process, error) {
-	path, err := findProgram("crun")
-	if err != nil {
-		return nil, err
-	}
 	group, err := os.Open(b.Groups.Unified)
 	if err != nil {
 		return nil, err
 	}
 	defer group.Close() //nolint:errcheck // nothing was written
-	crun := func(attributes *unix.SysProcAttr, args ...string) error {
-		args = append([]string{"crun", "--cgroup-manager=disabled", "--root", stage + "/state", "--log", stage + "/log"}, args...)
-		cmd := &exec.Cmd{Path: path, Args: args, Dir: stage, Stdout: console, Stderr: console, SysProcAttr: attributes}
-		if err := cmd.Run(); err != nil {
-			log, _ := os.ReadFile(stage + "/log") // the console may have the reason instead
-			return fmt.Errorf("crun: %s", cmp.Or(strings.TrimSpace(logTime.ReplaceAllString(string(log), "")), err.Error()))
-		}
-		return nil
+	clocks, err := ownClocks()
+	if err != nil {
+		return nil, err
 	}
 	raiseLimits()
 	err = onThread(func() error {
-		// crun refuses hybrid cgroups, so it must see only the guest's unified group.
-		if err := cmp.Or(b.Groups.joinLegacy(), unix.Mount(b.Groups.Unified, cgroupRoot, "", unix.MS_BIND, "")); err != nil {
+		if err := leaveSessionKeyring(); err != nil {
 			return err
 		}
-		return crun(&unix.SysProcAttr{UseCgroupFD: true, CgroupFD: int(group.Fd())}, "create", "--no-new-keyring", "--pid-file", stage+"/pid", "guest")
+		if err := b.Groups.joinLegacy(); err != nil {
+			return err
+		}
+		// crun refuses hybrid cgroups, so it must see only the guest's unified group.
+		if err := unix.Mount(b.Groups.Unified, cgroupRoot, "", unix.MS_BIND, ""); err != nil {
+			return err
+		}
+		inGroup := &unix.SysProcAttr{UseCgroupFD: true, CgroupFD: int(group.Fd())}
+		return crun(console, inGroup, clocks, "create", "--no-new-keyring", "--pid-file", stage+"/pid", "guest")
 	})
 	if err != nil {
 		return nil, err
@@ -152,10 +157,29 @@ func (b *boot) start(console *os.File) (*os.Process, error) {
 		return nil, err
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err := cmp.Or(err, crun(nil, "start", "guest")); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	// crun recognizes the process by its start time, which depends on the reader's clocks.
+	if err := crun(console, nil, clocks, "start", "guest"); err != nil {
 		return nil, err
 	}
 	return os.FindProcess(pid) // The process has become a child of this one.
+}
+
+// crun runs a command of crun. The prefix is an optional command line that executes crun.
+func crun(console *os.File, attributes *unix.SysProcAttr, prefix []string, args ...string) error {
+	path, err := findProgram("crun")
+	if err != nil {
+		return err
+	}
+	args = slices.Concat(prefix, []string{path, "--cgroup-manager=disabled", "--root", stage + "/state", "--log", stage + "/log"}, args)
+	cmd := &exec.Cmd{Path: args[0], Args: args, Dir: stage, Stdout: console, Stderr: console, SysProcAttr: attributes}
+	if err := cmd.Run(); err != nil {
+		log, _ := os.ReadFile(stage + "/log") // the console may have the reason instead
+		return fmt.Errorf("crun: %s", cmp.Or(strings.TrimSpace(logTime.ReplaceAllString(string(log), "")), err.Error()))
+	}
+	return nil
 }
 
 // logTime matches the time in crun's log. A problem's message must not change while its cause stays the same.

@@ -2,15 +2,19 @@ package system
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/provider/machine"
 )
@@ -40,11 +44,13 @@ func createGroups(root int, spec *machine.Spec) (*groups, error) {
 	if err != nil {
 		return nil, err
 	}
-	g, err := locateGroups(cgroupRoot, string(own), strconv.Itoa(root))
+	// A helper that was killed leaves its groups behind. They can be frozen, and cannot be removed until their last
+	// process has exited, so each boot has a new name.
+	g, err := locateGroups(cgroupRoot, string(own), strconv.Itoa(root)+"-"+rand.Text()[:8])
 	if err != nil {
 		return nil, err
 	}
-	g.remove() // A helper that was killed leaves its groups behind.
+	g.remove()
 	for _, dir := range g.all() {
 		if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // the standard mode
 			return nil, fmt.Errorf("cannot create a cgroup: mount %s read-write (%w)", cgroupRoot, err)
@@ -59,7 +65,7 @@ func createGroups(root int, spec *machine.Spec) (*groups, error) {
 			}
 		}
 	}
-	errs := []error{g.limit(spec), os.Chmod(g.Unified, 0o755)} //nolint:gosec // the standard mode, whatever the umask is
+	errs := []error{g.limit(spec, hasSwap()), g.limitAll(), restrictDevices(g.Unified), os.Chmod(g.Unified, 0o755)} //nolint:gosec // the standard mode, whatever the umask is
 	for _, name := range []string{".", "cgroup.procs", "cgroup.threads", "cgroup.subtree_control"} {
 		errs = append(errs, os.Chown(filepath.Join(g.Unified, name), root, root))
 	}
@@ -103,29 +109,63 @@ func (g *groups) all() []string { return append(slices.Collect(maps.Values(g.Leg
 func maxProcesses(memory int64) int64 { return min(max(memory>>17, 1024), 16384) }
 
 // limit writes the limits. The host's root owns these files, so the guest can only read them.
-func (g *groups) limit(spec *machine.Spec) error {
+func (g *groups) limit(spec *machine.Spec, hasSwap bool) error {
 	const period = 100_000 // the kernel's default, in microseconds
 	quota := int64(spec.CPUs) * period
 	for _, l := range []struct {
 		controller, file, legacyFile string
 		value, legacyValue           int64
-		optional                     bool
+		required                     bool
 	}{
-		{"cpu", "cpu.max", "cpu.cfs_quota_us", quota, quota, false},
-		{"memory", "memory.max", "memory.limit_in_bytes", spec.Memory, spec.Memory, false},
-		{"memory", "memory.swap.max", "memory.memsw.limit_in_bytes", 0, spec.Memory, true},
-		{"pids", "pids.max", "pids.max", maxProcesses(spec.Memory), maxProcesses(spec.Memory), false},
-		{"", "cgroup.max.descendants", "", 4096, 0, false},
+		{"cpu", "cpu.max", "cpu.cfs_quota_us", quota, quota, true},
+		{"memory", "memory.max", "memory.limit_in_bytes", spec.Memory, spec.Memory, true},
+		{"memory", "memory.swap.max", "memory.memsw.limit_in_bytes", 0, spec.Memory, hasSwap},
+		{"pids", "pids.max", "pids.max", maxProcesses(spec.Memory), maxProcesses(spec.Memory), true},
+		{"", "cgroup.max.descendants", "", 4096, 0, true},
 	} {
 		path, value := filepath.Join(g.Unified, l.file), l.value
 		if dir := g.Legacy[l.controller]; dir != "" {
 			path, value = filepath.Join(dir, l.legacyFile), l.legacyValue
 		}
-		if err := os.WriteFile(path, []byte(strconv.FormatInt(value, 10)), 0); err != nil && !l.optional {
+		if err := os.WriteFile(path, []byte(strconv.FormatInt(value, 10)), 0); err != nil && l.required {
 			return fmt.Errorf("cannot limit the guest: use a kernel that supports %s (%w)", filepath.Base(path), err)
 		}
 	}
 	return nil
+}
+
+// hasSwap reports whether the host may have swap space.
+func hasSwap() bool {
+	var info unix.Sysinfo_t
+	return unix.Sysinfo(&info) != nil || info.Totalswap > 0
+}
+
+// limitAll limits all guests together to half of the host's processes and threads.
+func (g *groups) limitAll() error {
+	available := int64(math.MaxInt64)
+	for _, setting := range []string{"pid_max", "threads-max"} {
+		text, err := os.ReadFile("/proc/sys/kernel/" + setting)
+		if err != nil {
+			return err
+		}
+		n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+		if err != nil {
+			return err
+		}
+		available = min(available, n)
+	}
+	return os.WriteFile(filepath.Dir(g.of("pids"))+"/pids.max", []byte(strconv.FormatInt(available/2, 10)), 0)
+}
+
+// of returns the guest's directory for a controller.
+func (g *groups) of(controller string) string { return cmp.Or(g.Legacy[controller], g.Unified) }
+
+// memoryEvents returns the file that counts the guest's kills for lack of memory. A guest cannot see cgroup v1.
+func (g *groups) memoryEvents() string {
+	if dir := g.Legacy["memory"]; dir != "" {
+		return dir + "/memory.oom_control"
+	}
+	return g.Unified + "/memory.events"
 }
 
 // joinLegacy moves the calling thread to the groups of cgroup v1.
@@ -146,12 +186,12 @@ func (g *groups) freeze(frozen bool) error {
 	return os.WriteFile(g.Unified+"/cgroup.freeze", []byte(value), 0)
 }
 
-// dirtyBytes returns how much of the guest's cached data has not reached the host's disk.
-func (g *groups) dirtyBytes() (total int64) {
-	stat, _ := os.ReadFile(cmp.Or(g.Legacy["memory"], g.Unified) + "/memory.stat") // the floor still applies
+// dirtyBytesOfAll returns how much of all guests' cached data has not reached the host's disk.
+func (g *groups) dirtyBytesOfAll() (total int64) {
+	stat, _ := os.ReadFile(filepath.Dir(g.of("memory")) + "/memory.stat") // the floor still applies
 	for line := range strings.Lines(string(stat)) {
 		switch key, value, _ := strings.Cut(strings.TrimSpace(line), " "); key {
-		case "file_dirty", "file_writeback", "dirty", "writeback":
+		case "file_dirty", "file_writeback", "total_dirty", "total_writeback":
 			n, _ := strconv.ParseInt(value, 10, 64) // the kernel writes a number
 			total += n
 		}
@@ -159,13 +199,22 @@ func (g *groups) dirtyBytes() (total int64) {
 	return total
 }
 
-// remove deletes the groups, including those that the guest has created. It leaves groups that contain a process.
+// remove deletes all groups of the guest's ID range, including those that the guest has created. It leaves groups
+// that contain a process.
 func (g *groups) remove() {
+	rangeOf := func(name string) string { return strings.Split(name, "-")[0] }
 	for _, dir := range g.all() {
-		if parent, err := os.OpenRoot(filepath.Dir(dir)); err == nil {
-			removeGroup(parent, filepath.Base(dir))
-			_ = parent.Close() // only read
+		parent, err := os.OpenRoot(filepath.Dir(dir))
+		if err != nil {
+			continue
 		}
+		entries, _ := fs.ReadDir(parent.FS(), ".") // the next guest with this ID range tries again
+		for _, e := range entries {
+			if rangeOf(e.Name()) == rangeOf(filepath.Base(dir)) {
+				removeGroup(parent, e.Name())
+			}
+		}
+		_ = parent.Close() // only read
 	}
 }
 

@@ -70,6 +70,7 @@ func onThread(f func() error) error {
 // packages maps the required programs to the packages that provide them.
 var packages = map[string]string{
 	"crun": "crun", "e2fsck": "e2fsprogs", "resize2fs": "e2fsprogs", "cat": "coreutils", "cp": "coreutils", "install": "coreutils",
+	"unshare": "util-linux", "apparmor_parser": "apparmor",
 }
 
 func findProgram(name string) (string, error) {
@@ -78,19 +79,25 @@ func findProgram(name string) (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("%s was not found: install the package %s", name, packages[name])
+	return "", fmt.Errorf("%s %w: install the package %s", name, errNotInstalled, packages[name])
 }
 
 // run runs one of the required programs. If the program fails, the error contains its output.
 func run(ctx context.Context, name string, args ...string) error {
+	return runWith(ctx, &unix.SysProcAttr{}, nil, name, args...)
+}
+
+// runWith is like run. The files start at descriptor 3.
+func runWith(ctx context.Context, attributes *unix.SysProcAttr, files []*os.File, name string, args ...string) error {
 	path, err := findProgram(name)
 	if err != nil {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, path, args...) //nolint:gosec // the programs of this package
-	cmd.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
+	attributes.Pdeathsig = unix.SIGKILL
+	cmd.SysProcAttr, cmd.ExtraFiles = attributes, files
 	if output, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w: %s", name, err, strings.TrimSpace(string(output)))
+		return fmt.Errorf("%s: %w: %.2000s", name, err, strings.TrimSpace(string(output)))
 	}
 	return nil
 }

@@ -1,14 +1,13 @@
 package system
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
-	"strconv"
+	"path/filepath"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,153 +16,117 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// These files are in the guest's directory.
-const (
-	diskFile  = "disk.ext4"
-	agentFile = "infra-guest"
-)
-
 // prepareDisk creates the guest's disk, or enlarges it. It never shrinks a disk.
 func (b *boot) prepareDisk(ctx context.Context, paused machine.PauseMarker) error {
+	next := b.Disk + ".new"
+	if err := os.RemoveAll(next); err != nil { // A helper that was killed has left it.
+		return err
+	}
+	defer os.Remove(next) //nolint:errcheck // on success, the file has been renamed
 	info, err := os.Stat(b.Disk)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		defer paused.Set(false)
-		for !fits(b.Spec.Image, b.Dir) && ctx.Err() == nil {
-			paused.Set(true)
-			time.Sleep(time.Second)
-		}
-		return b.copyDisk(ctx, b.Spec.Image)
-	case err != nil || info.Size() >= b.Spec.Disk:
+		return b.createDisk(ctx, next, paused)
+	case err != nil:
+		return err
+	case info.Size() < b.Spec.Disk:
+		err = b.growDisk(ctx, next)
+	}
+	if ctx.Err() == nil { // The guest can run with the previous size.
+		b.ReportGrowth(err)
+	}
+	return nil
+}
+
+// createDisk takes the image's spare copy, or else copies the image as soon as the host has room for it.
+func (b *boot) createDisk(ctx context.Context, next string, paused machine.PauseMarker) error {
+	if os.Rename(machine.Spare(b.Spec.Image), next) == nil {
+		return b.replaceDisk(ctx, next)
+	}
+	defer paused.Set(false)
+	for !b.fits(b.Spec.Image) && ctx.Err() == nil {
+		paused.Set(true)
+		time.Sleep(time.Second)
+	}
+	if err := run(ctx, "cp", "--reflink=auto", b.Spec.Image, next); err != nil {
 		return err
 	}
+	return b.replaceDisk(ctx, next)
+}
+
+// growDisk works on a copy, because an interrupted resize2fs damages a file system.
+func (b *boot) growDisk(ctx context.Context, next string) error {
 	disk, err := lockDisk(ctx, b.Disk)
 	if err != nil {
 		return err
 	}
 	defer disk.Close() //nolint:errcheck // nothing was written
-	if err = unix.ENOSPC; fits(b.Disk, b.Dir) {
-		err = b.copyDisk(ctx, b.Disk)
+	if !b.fits(b.Disk) {
+		return unix.ENOSPC
 	}
-	if err != nil { // The guest can run with the previous size.
-		fmt.Fprintf(b.Log, "infra-container: failed to grow the disk: %v\n", err)
-	}
-	return nil
-}
-
-// fits reports whether a directory has room for a copy of a sparse file. If the file is missing, the copy reports that.
-func fits(file, dir string) bool {
-	var stat unix.Stat_t
-	return unix.Stat(file, &stat) != nil || stat.Blocks*sector <= usableSpace(dir)
-}
-
-// copyDisk replaces the guest's disk with a copy of a file system that has the requested size. An
-// interrupted resize2fs damages a file system, so it never runs on the disk itself.
-func (b *boot) copyDisk(ctx context.Context, from string) error {
-	path := b.Disk + ".new"
-	defer os.Remove(path) //nolint:errcheck // on success, the file has been renamed
-	if err := run(ctx, "cp", "--reflink=auto", "--remove-destination", from, path); err != nil {
+	if err := run(ctx, "cp", "--reflink=auto", b.Disk, next); err != nil {
 		return err
 	}
-	if from == b.Disk { // The journal may be unfinished. The exit code 1 means that e2fsck has repaired it.
-		if err := run(ctx, "e2fsck", "-f", "-p", path); err != nil {
-			if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
-				return err
-			}
+	// The journal may be unfinished. The exit code 1 means that e2fsck has repaired it.
+	if err := runOnDisk(ctx, next, "e2fsck", "-f", "-p"); err != nil {
+		if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
+			return err
 		}
 	}
-	info, err := os.Stat(path)
+	return b.replaceDisk(ctx, next)
+}
+
+// fits reports whether the host has room for a copy of a sparse file. If the file is missing, the copy reports that.
+func (b *boot) fits(file string) bool {
+	var stat unix.Stat_t
+	return unix.Stat(file, &stat) != nil || hasRoom(b.Dir, stat.Blocks*sector, filepath.Dir(b.Spec.Image))
+}
+
+// replaceDisk gives a file system the requested size, and makes it the guest's disk.
+func (b *boot) replaceDisk(ctx context.Context, next string) error {
+	info, err := os.Stat(next)
 	if err != nil {
 		return err
 	}
 	if info.Size() < b.Spec.Disk {
-		if err := cmp.Or(os.Truncate(path, b.Spec.Disk), run(ctx, "resize2fs", "-f", path)); err != nil {
+		if err := os.Truncate(next, b.Spec.Disk); err != nil {
+			return err
+		}
+		if err := runOnDisk(ctx, next, "resize2fs", "-f"); err != nil {
 			return err
 		}
 	}
-	if err := atomicfile.Sync(path); err != nil {
+	if err := atomicfile.Sync(next); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(path, b.Disk), atomicfile.Sync(b.Dir))
+	if err := os.Rename(next, b.Disk); err != nil {
+		return err
+	}
+	return atomicfile.Sync(b.Dir)
 }
 
-// lockDisk opens a disk, and waits until no loop device uses it. A loop device keeps the lock of the descriptor
-// that it receives. It can outlive a killed helper by seconds, and a second mount would destroy the file system.
-func lockDisk(ctx context.Context, path string) (*os.File, error) {
-	disk, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return nil, err
-	}
-	for {
-		err := unix.Flock(int(disk.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return disk, nil
-		}
-		if !errors.Is(err, unix.EWOULDBLOCK) || ctx.Err() != nil {
-			return nil, errors.Join(fmt.Errorf("the disk is still mounted: %w", err), disk.Close())
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
-
-func freeLoopDevice() (*os.File, error) {
-	const remedy = "no loop device is available: run modprobe loop, and do not run this program in a container (%w)"
-	control, err := os.Open("/dev/loop-control")
-	if err != nil {
-		return nil, fmt.Errorf(remedy, err)
-	}
-	defer control.Close() //nolint:errcheck // nothing was written
-	n, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
-	if err != nil {
-		return nil, fmt.Errorf(remedy, err)
-	}
-	device, err := os.OpenFile("/dev/loop"+strconv.Itoa(n), os.O_RDWR, 0)
-	if err != nil {
-		return nil, fmt.Errorf(remedy, err)
-	}
-	return device, nil
-}
-
-// attach returns a loop device for a disk. The device detaches itself when it is closed and unmounted.
-func attach(disk *os.File) (*os.File, error) {
-	for {
-		device, err := freeLoopDevice()
-		if err != nil {
-			return nil, err
-		}
-		err = unix.IoctlLoopConfigure(int(device.Fd()), &unix.LoopConfig{Fd: uint32(disk.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}})
-		if err == nil {
-			return device, nil
-		}
-		if _ = device.Close(); !errors.Is(err, unix.EBUSY) { // EBUSY means that another process was faster.
-			return nil, fmt.Errorf("%s: %w", device.Name(), err)
-		}
-	}
-}
-
-// mountDisk mounts a disk at rootDir, so that its owners are IDs of the given user namespace.
-func mountDisk(ctx context.Context, path string, userNamespace *os.File) error {
-	disk, err := lockDisk(ctx, path)
+// runOnDisk runs a program that parses a guest's file system. The program gets an unused user, no network, and
+// the file as its last argument. Its children end with it.
+func runOnDisk(ctx context.Context, path, name string, args ...string) (err error) {
+	ids, err := allocateIDs()
 	if err != nil {
 		return err
 	}
-	defer disk.Close() //nolint:errcheck // the loop device has its own reference
-	device, err := attach(disk)
+	defer ids.lock.Close() //nolint:errcheck // nothing was written
+	disk, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	defer device.Close() //nolint:errcheck // the mount has its own reference
-	// The explicit error policy overrides an image that asks for a panic, which would stop the host.
-	if err := unix.Mount(device.Name(), rootDir, "ext4", unix.MS_NODEV, "discard,noinit_itable,errors=remount-ro"); err != nil {
-		return fmt.Errorf("cannot mount the disk: check the kernel's log (%w)", err)
-	}
-	tree, err := unix.OpenTree(unix.AT_FDCWD, rootDir, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
-	if err != nil {
+	defer func() { err = errors.Join(err, disk.Chmod(0o600), disk.Chown(0, 0), disk.Close()) }()
+	if err := disk.Chown(0, ids.first); err != nil {
 		return err
 	}
-	defer unix.Close(tree) //nolint:errcheck // nothing was written
-	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(userNamespace.Fd())}); err != nil {
-		return fmt.Errorf("cannot map the disk's owners: use Linux 5.12 or later (%w)", err)
+	if err := disk.Chmod(0o660); err != nil {
+		return err
 	}
-	return cmp.Or(unix.Unmount(rootDir, 0), unix.MoveMount(tree, "", unix.AT_FDCWD, rootDir, unix.MOVE_MOUNT_F_EMPTY_PATH))
+	confined := &unix.SysProcAttr{
+		Credential: &syscall.Credential{Uid: uint32(ids.first), Gid: uint32(ids.first)},
+		Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNET | unix.CLONE_NEWIPC,
+	}
+	return runWith(ctx, confined, []*os.File{disk}, name, append(args, "/proc/self/fd/3")...)
 }

@@ -13,6 +13,6 @@
 //	disk.ext4    the root file system, a full copy of the image
 //	infra-guest  the agent, which the guest sees in /run/infra-host
 //
-// The host's kernel mounts the disk, so the guest never gets the block device. The helper opens no
-// path inside the disk.
+// The host's kernel mounts the disk, so the guest never gets the block device. The helper follows no
+// path inside the disk, and e2fsck and resize2fs read it without privileges.
 package system

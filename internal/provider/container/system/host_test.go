@@ -7,9 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/provider/machine"
 )
 
 func TestDelegatedIDsAreAvoided(t *testing.T) {
@@ -68,5 +71,52 @@ func TestTheLargestPartitionIsTheRoot(t *testing.T) {
 		got, err := rootPartition(bytes.NewReader(c.image), size)
 		require.NoError(t, err, name)
 		require.Equal(t, c.want, got, name)
+	}
+}
+
+// fakeGroups returns groups in a temporary directory, in which the given files cannot be written.
+func fakeGroups(t *testing.T, missing ...string) *groups {
+	g := &groups{Unified: filepath.Join(t.TempDir(), "7")}
+	require.NoError(t, os.Mkdir(g.Unified, 0o700))
+	for _, name := range missing {
+		require.NoError(t, os.Mkdir(filepath.Join(g.Unified, name), 0o700))
+	}
+	return g
+}
+
+func TestAGuestRequiresTheSwapLimitIfTheHostHasSwap(t *testing.T) {
+	spec := &machine.Spec{CPUs: 1, Memory: 1 << 30}
+	require.ErrorContains(t, fakeGroups(t, "memory.swap.max").limit(spec, true), "use a kernel that supports memory.swap.max")
+	require.NoError(t, fakeGroups(t, "memory.swap.max").limit(spec, false))
+}
+
+func TestTheUnwrittenDataOfAllGuestsCounts(t *testing.T) {
+	for version, stat := range map[string]string{
+		"v2": "anon 9\nfile_dirty 100\nfile_writeback 20\n", "v1": "dirty 0\nwriteback 0\ntotal_dirty 100\ntotal_writeback 20\n",
+	} {
+		g := fakeGroups(t)
+		require.NoError(t, os.WriteFile(g.Unified+"/memory.stat", []byte("file_dirty 1\n"), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Dir(g.Unified)+"/memory.stat", []byte(stat), 0o600))
+		require.Equal(t, int64(100+20), g.dirtyBytesOfAll(), version)
+	}
+}
+
+func TestARebootLoopIsDelayed(t *testing.T) {
+	var backoff rebootBackoff
+	var seconds []float64
+	for range 10 {
+		seconds = append(seconds, backoff.after(time.Second).Seconds())
+	}
+	require.Equal(t, []float64{0, 0, 0, 2, 4, 8, 16, 32, 60, 60}, seconds)
+	require.Zero(t, backoff.after(steadyRun))
+	require.Zero(t, backoff.after(time.Second))
+}
+
+func TestOnlyADirectoryIsAMountPoint(t *testing.T) {
+	for _, name := range []string{"/dev", "/proc", "/run", "/sys"} {
+		root := t.TempDir()
+		require.NoError(t, checkMountPoints(root), "crun creates a missing directory")
+		require.NoError(t, os.Symlink(t.TempDir(), root+name))
+		require.ErrorContains(t, checkMountPoints(root), name+" on the guest's disk is not a directory")
 	}
 }

@@ -1,13 +1,13 @@
 package system
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 
@@ -36,7 +36,10 @@ func Import(ctx context.Context, c machine.Config, path string) error {
 	if err := probe(ctx, c, root, "/bin/sh", "-c", systemd+" --version; exit"); err != nil {
 		return fmt.Errorf("systemd does not run from this image, so a container requires another one, such as Debian's cloud image for %s (%w)", runtime.GOARCH, err)
 	}
-	return cmp.Or(atomicfile.Sync(root), os.Rename(root, path))
+	if err := atomicfile.Sync(root); err != nil {
+		return err
+	}
+	return os.Rename(root, path)
 }
 
 // extractRoot writes the largest partition of a disk image to a sparse file.
@@ -58,8 +61,11 @@ func extractRoot(from, to string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, p.out.Close()) }()
+	if err := p.out.Truncate(p.size); err != nil {
+		return err
+	}
 	// Each guest copies the result, so small buffers leave more holes in it.
-	return cmp.Or(p.out.Truncate(p.size), convert.Convert(p, content, convert.Options{BufferSize: 64 << 10}))
+	return convert.Convert(p, content, convert.Options{BufferSize: 64 << 10})
 }
 
 // partition is a part of a disk, in bytes.
@@ -74,7 +80,7 @@ func (p partition) WriteAt(data []byte, offset int64) (int, error) {
 	if from >= to {
 		return len(data), nil
 	}
-	if usableSpace(p.out.Name()) < 0 {
+	if !hasRoom(filepath.Dir(p.out.Name()), 0, filepath.Dir(p.out.Name())) {
 		return 0, unix.ENOSPC
 	}
 	_, err := p.out.WriteAt(data[from-offset:to-offset], from-p.start)

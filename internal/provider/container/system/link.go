@@ -2,7 +2,6 @@ package system
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,7 +85,13 @@ func (b *boot) link() error {
 		return err
 	}
 	agents, err := net.FileListener(os.NewFile(agentFD, "agent"))
-	if err := cmp.Or(err, unix.SetNonblock(tapFD, true), machine.EnterState(b.Dir, nil)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := unix.SetNonblock(tapFD, true); err != nil {
+		return err
+	}
+	if err := machine.EnterState(b.Dir, nil); err != nil {
 		return err
 	}
 	console := machine.NewConsole(".") // The previous boot's user owns the file that this call reads.

@@ -1,9 +1,9 @@
 package system
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -47,10 +47,40 @@ func (b *boot) createNamespaces() error {
 	if err != nil {
 		return fmt.Errorf("cannot create a user namespace: set the sysctl user.max_user_namespaces above 0, and do not run this program in a container (%w)", err)
 	}
-	for _, name := range []string{"user", "net"} {
-		err = cmp.Or(err, bindFile(fmt.Sprintf("/proc/%d/ns/%s", holder.Process.Pid, name), filepath.Join(stage, name)))
+	keep := func(name string) error {
+		return bindFile(fmt.Sprintf("/proc/%d/ns/%s", holder.Process.Pid, name), filepath.Join(stage, name))
 	}
-	return errors.Join(err, input.Close(), holder.Wait())
+	return errors.Join(keep("user"), keep("net"), input.Close(), holder.Wait())
+}
+
+// ownClocks returns the prefix for a command line whose uptime starts at zero. It is empty if the kernel has no time
+// namespaces. Before Linux 6.2, a Go program cannot start a child in such a namespace, so unshare does that.
+func ownClocks() ([]string, error) {
+	if _, err := os.Stat("/proc/self/ns/time"); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	unshare, err := findProgram("unshare")
+	if err != nil {
+		return nil, err
+	}
+	prefix := []string{unshare, "--time"}
+	for flag, clock := range map[string]int32{"--monotonic": unix.CLOCK_MONOTONIC, "--boottime": unix.CLOCK_BOOTTIME} {
+		var now unix.Timespec
+		if err := unix.ClockGettime(clock, &now); err != nil {
+			return nil, err
+		}
+		prefix = append(prefix, fmt.Sprintf("%s=%d", flag, -now.Sec))
+	}
+	return prefix, nil
+}
+
+// leaveSessionKeyring gives the calling thread an empty keyring, so that its children cannot use the controller's keys.
+// crun's own keyring would be shared by all guests, because it is named after the container.
+func leaveSessionKeyring() error {
+	if _, err := unix.KeyctlInt(unix.KEYCTL_JOIN_SESSION_KEYRING, 0, 0, 0, 0); err != nil && !errors.Is(err, unix.ENOSYS) {
+		return fmt.Errorf("cannot create the guest's keyring: %w", err)
+	}
+	return nil
 }
 
 // createInterface creates and configures eth0 in the guest's network namespace. It returns the other end.
@@ -81,8 +111,11 @@ func (b *boot) createInterface() (tap *os.File, err error) {
 		}
 		defer unix.Close(socket) //nolint:errcheck // nothing was written
 		request.SetUint32(uint32(network.MTU(b.Limits.Bandwidth)))
+		if err := unix.IoctlIfreq(socket, unix.SIOCSIFMTU, request); err != nil {
+			return err
+		}
 		n := &guest.Network
-		return cmp.Or(unix.IoctlIfreq(socket, unix.SIOCSIFMTU, request), guestmachine.Configure(device, netip.PrefixFrom(n.Address, n.Prefix.Bits()), n.Gateway))
+		return guestmachine.Configure(device, netip.PrefixFrom(n.Address, n.Prefix.Bits()), n.Gateway)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the guest's network interface: %w", err)

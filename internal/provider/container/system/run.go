@@ -1,24 +1,21 @@
 package system
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/provider/machine"
-	"socialweb.computer/infra-apiserver/internal/util/freespace"
 )
+
+// agentFile is the name of the guest's copy of the agent.
+const agentFile = "infra-guest"
 
 // Run runs the guest until it powers itself off. When ctx is canceled, Run shuts the guest down.
 func Run(ctx context.Context, c machine.Config) error {
@@ -36,7 +33,7 @@ func Run(ctx context.Context, c machine.Config) error {
 		return err
 	}
 	defer paused.Close() //nolint:errcheck // nothing was written
-	b := &boot{Config: c, Spec: spec, Disk: filepath.Join(c.Dir, diskFile)}
+	b := &boot{Config: c, Spec: spec, Disk: filepath.Join(c.Dir, machine.ContainerDisk)}
 	if err := b.prepareDisk(ctx, paused); err != nil {
 		return err
 	}
@@ -49,7 +46,8 @@ func Run(ctx context.Context, c machine.Config) error {
 	if err := os.RemoveAll(powerCut); err != nil {
 		return err
 	}
-	for ctx.Err() == nil {
+	for backoff := rebootBackoff(0); ctx.Err() == nil; {
+		began := time.Now()
 		err := b.supervise(ctx, lock, func(running context.Context) { b.watchSpace(running, paused) })
 		if errors.Is(err, errPowerCut) {
 			// The link's user owns the directory. O_EXCL does not follow a symbolic link.
@@ -60,53 +58,31 @@ func Run(ctx context.Context, c machine.Config) error {
 		if !errors.Is(err, errReboot) {
 			return err
 		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(backoff.after(time.Since(began))):
+		}
 	}
 	return nil
 }
 
-// Check returns an error with the remedy if this host cannot run containers.
-func Check(ctx context.Context, c machine.Config) error {
-	for _, name := range []string{"e2fsck", "resize2fs"} {
-		if _, err := findProgram(name); err != nil {
-			return err
-		}
-	}
-	device, err := freeLoopDevice()
-	if err != nil {
-		return err
-	}
-	if err := device.Close(); err != nil {
-		return err
-	}
-	if errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
-		return errors.New("the kernel lacks ID-mapped mounts: use Linux 5.12 or later")
-	}
-	return probe(ctx, c, "", filepath.Join(filepath.Dir(guest.ContainerLine), agentFile), "serve", "--help")
-}
+// A guest may reboot freeReboots times in a row without running for steadyRun. Each further reboot is delayed,
+// because the helper's work for a boot does not count against the guest's limits.
+const freeReboots, steadyRun, maxRebootDelay = 3, time.Minute, time.Minute
 
-// probe runs a command instead of systemd. If disk is empty, the container has an empty root directory.
-func probe(ctx context.Context, c machine.Config, disk string, command ...string) error {
-	dir, err := os.MkdirTemp("", "infra-container-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
-	var log bytes.Buffer
-	b := &boot{Config: c, Spec: &machine.Spec{CPUs: 1, Memory: 256 << 20}, Disk: disk, Probe: command}
-	b.Agent, b.Log = filepath.Join(dir, agentFile), &log
-	if err := run(ctx, "install", "-m", "755", c.Agent, b.Agent); err != nil {
-		return err
-	}
-	if err = b.supervise(ctx, nil, func(context.Context) {}); err != nil && log.Len() > 0 {
-		return errors.New(strings.TrimSpace(log.String()))
-	}
-	return err
-}
+// rebootBackoff counts the consecutive short runs of a guest.
+type rebootBackoff int
 
-var (
-	errReboot   = errors.New("the guest reboots")
-	errPowerCut = errors.New("the guest did not shut down in time, and was killed")
-)
+// after returns the delay of the boot that follows a run.
+func (short *rebootBackoff) after(run time.Duration) time.Duration {
+	if *short++; run >= steadyRun {
+		*short = 0
+	}
+	if *short <= freeReboots {
+		return 0
+	}
+	return min(time.Second<<min(*short-freeReboots, 10), maxRebootDelay)
+}
 
 // exitReboot is the exit code with which the boot process reports a reboot.
 const exitReboot = 129
@@ -158,37 +134,8 @@ func (b *boot) supervise(ctx context.Context, lock *os.File, watch func(running 
 	if cmd.ProcessState.ExitCode() == exitReboot {
 		err = errReboot
 	}
-	return cmp.Or(parts.Wait(), err)
-}
-
-// watchSpace freezes the guest while the host's disk is full. A virtual machine can repeat a failed write,
-// but here such a write would turn the file system read-only. The guest therefore freezes while the host
-// still has room for everything that the guest has not yet written back.
-func (b *boot) watchSpace(running context.Context, paused machine.PauseMarker) {
-	defer paused.Set(false)
-	for frozen := false; ; {
-		usable := usableSpace(b.Dir) - b.Groups.dirtyBytes()
-		if full := usable < 0; full != frozen && b.Groups.freeze(full) == nil {
-			frozen = full
-			paused.Set(frozen)
-		}
-		interval := machine.SpaceInterval(usable)
-		if frozen {
-			interval = time.Second
-		}
-		select {
-		case <-running.Done():
-			return
-		case <-time.After(interval):
-		}
+	if cut := parts.Wait(); cut != nil {
+		return cut
 	}
-}
-
-// usableSpace returns the free bytes above the floor. If the measurement fails, the guest keeps running.
-func usableSpace(dir string) int64 {
-	space, err := freespace.Of(dir)
-	if err != nil {
-		return math.MaxInt64
-	}
-	return space.Usable()
+	return err
 }

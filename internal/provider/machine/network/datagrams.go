@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/time/rate"
 	"gvisor.dev/gvisor/pkg/tcpip/adapters/gonet"
 	"gvisor.dev/gvisor/pkg/tcpip/transport/udp"
 	"gvisor.dev/gvisor/pkg/waiter"
@@ -16,6 +17,17 @@ import (
 
 // idle is how long a UDP flow lasts without a datagram in either direction.
 const idle = 2 * time.Minute
+
+// flowRate limits how fast a machine opens UDP flows. The host's firewall tracks a flow for up to two minutes after
+// it was closed, and cannot evict one that got replies. With the default of 1,024 connections, a machine can open 64
+// flows a second and 4,096 at once, which fills less than a fifth of the usual table of 65,536 entries.
+func flowRate(connections int) *rate.Limiter {
+	if connections == 0 {
+		return rate.NewLimiter(rate.Inf, 0)
+	}
+	connections = max(connections, 256) // A low limit must not break DNS.
+	return rate.NewLimiter(rate.Limit(connections)/16, 4*connections)
+}
 
 // flow relays the datagrams between one port of the machine and one destination.
 type flow struct {
@@ -71,6 +83,9 @@ func (t *flowTable) closeAll() {
 // exchange opens a flow for a datagram that the machine has sent. Dialing a UDP address does not
 // block.
 func (n *Network) exchange(r *udp.ForwarderRequest) {
+	if !n.newFlows.Allow() {
+		return
+	}
 	target := n.target("udp", r.ID())
 	if target == "" {
 		return

@@ -32,8 +32,10 @@ const (
 // "" if the destination is not allowed.
 func (n *Network) target(protocol string, id stack.TransportEndpointID) string {
 	to := netip.AddrPortFrom(netip.AddrFrom4(id.LocalAddress.As4()), id.LocalPort)
-	if to == netip.AddrPortFrom(guest.Network.Gateway, 53) && n.config.Nameserver != "" {
-		return net.JoinHostPort(n.config.Nameserver, "53")
+	if to == netip.AddrPortFrom(guest.Network.Gateway, 53) && n.config.Nameserver != nil {
+		if server := n.config.Nameserver(); server != "" {
+			return net.JoinHostPort(server, "53")
+		}
 	}
 	if to, ok := n.config.Route(protocol, to); ok {
 		return to.String()

@@ -12,9 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
+	"gvisor.dev/gvisor/pkg/tcpip"
 	"gvisor.dev/gvisor/pkg/tcpip/adapters/gonet"
 	"gvisor.dev/gvisor/pkg/tcpip/network/ipv4"
+	"gvisor.dev/gvisor/pkg/tcpip/stack"
 
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
@@ -142,5 +146,44 @@ func TestALowBandwidthLimitsTheMTU(t *testing.T) {
 		if got := MTU(bandwidth); got != want {
 			t.Errorf("MTU(%d) = %d, want %d", bandwidth, got, want)
 		}
+	}
+}
+
+func TestNewFlowsAreLimited(t *testing.T) {
+	_, server := echo(t)
+	var flows atomic.Int32
+	s := machine(t, Config{Route: allow, Connections: 256}, func(ctx context.Context, network, _ string) (net.Conn, error) {
+		flows.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, server)
+	})
+	const burst, perSecond = 1024, 16
+	began := time.Now()
+	for port := uint16(1); port < 3*burst; port++ {
+		to := full(netip.AddrPortFrom(anywhere.Addr(), port))
+		c, err := gonet.DialUDP(s, nil, &to, ipv4.ProtocolNumber)
+		require.NoError(t, err)
+		if port <= burst {
+			require.Equal(t, "datagram", roundTrip(t, c, "datagram"))
+		} else {
+			_, _ = c.Write([]byte("datagram")) // it may be dropped
+			time.Sleep(100 * time.Microsecond)
+		}
+		require.NoError(t, c.Close())
+	}
+	require.LessOrEqual(t, float64(flows.Load()), burst+perSecond*time.Since(began).Seconds())
+}
+
+func TestDNSFollowsTheHostsNameserver(t *testing.T) {
+	var current string
+	n, err := New(Config{
+		Route:      func(_ string, to netip.AddrPort) (netip.AddrPort, bool) { return to, false },
+		Nameserver: func() string { return current },
+	})
+	require.NoError(t, err)
+	defer n.stack.Close()
+	query := stack.TransportEndpointID{LocalAddress: tcpip.AddrFrom4(guest.Network.Gateway.As4()), LocalPort: 53}
+	require.Empty(t, n.target("udp", query))
+	for _, current = range []string{"192.0.2.1", "192.0.2.2"} {
+		require.Equal(t, current+":53", n.target("udp", query))
 	}
 }

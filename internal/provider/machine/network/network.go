@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 	"gvisor.dev/gvisor/pkg/tcpip"
 	"gvisor.dev/gvisor/pkg/tcpip/header"
 	"gvisor.dev/gvisor/pkg/tcpip/link/channel"
@@ -52,9 +53,9 @@ type Config struct {
 	// Route returns the address to dial for a destination, and whether the machine may connect to it.
 	// The protocol is tcp, udp or icmp.
 	Route func(protocol string, to netip.AddrPort) (netip.AddrPort, bool)
-	// Nameserver receives the DNS queries that the machine sends to its gateway, regardless of Route. If it is
-	// empty, the gateway does not resolve names.
-	Nameserver string
+	// Nameserver is called for each DNS flow that the machine opens to its gateway. It returns the address that
+	// receives the queries, regardless of Route. If it is nil or returns "", the gateway does not resolve names.
+	Nameserver func() string
 	// Listeners maps each listener on the host to a port of the machine. The listener's connections
 	// are forwarded to that port. The machine sees the address of each client. A connection to a
 	// Unix listener must start with [AnnounceClient].
@@ -79,6 +80,7 @@ type Network struct {
 
 	outbound *semaphore.Weighted
 	flows    flowTable
+	newFlows *rate.Limiter
 	pings    *pings // nil without Config.Ping
 
 	added chan forwarding // listeners from Forward
@@ -96,7 +98,7 @@ type forwarding struct {
 func New(c Config) (*Network, error) {
 	n := &Network{config: c, link: channel.New(queued, uint32(MTU(c.Bandwidth)+header.EthernetMinimumSize), gatewayMAC), dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
 	n.outbound, n.added, n.ended = n.newSlots(), make(chan forwarding), make(chan struct{})
-	n.pings = newPings(c.Ping)
+	n.pings, n.newFlows = newPings(c.Ping), flowRate(c.Connections)
 	n.flows = flowTable{limit: (c.Connections + 3) / 4, idle: idle, open: map[*flow]struct{}{}}
 	n.stack = stack.New(stack.Options{
 		NetworkProtocols:   []stack.NetworkProtocolFactory{ipv4.NewProtocol, arp.NewProtocol},

@@ -137,7 +137,7 @@ func TestNetwork(t *testing.T) {
 	server := netip.MustParseAddrPort("93.184.216.34:7")
 	s := machine(t, Config{
 		Route:     func(_ string, to netip.AddrPort) (netip.AddrPort, bool) { return to, to == server },
-		Listeners: map[net.Listener]uint16{inside: 80}, Nameserver: "9.9.9.9",
+		Listeners: map[net.Listener]uint16{inside: 80}, Nameserver: func() string { return "9.9.9.9" },
 	}, func(ctx context.Context, network, address string) (net.Conn, error) {
 		for _, a := range []struct{ network, address, to string }{
 			{"tcp", server.String(), stream}, {"udp", server.String(), datagrams}, {"udp", "9.9.9.9:53", datagrams},

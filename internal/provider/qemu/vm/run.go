@@ -60,9 +60,7 @@ func Run(ctx context.Context, c Config) error {
 	if err := m.makeDisk(ctx, c.Dir); err != nil {
 		return err
 	}
-	if err := m.growDisk(ctx, &c); err != nil { // The machine can run with the previous size.
-		_, _ = fmt.Fprintf(c.Log, "infra-vm: failed to grow the disk: %v\n", err)
-	}
+	c.ReportGrowth(m.growDisk(ctx, &c)) // The machine can run with the previous size.
 	disk, err := os.Open(m.diskPath(c.Dir))
 	if err != nil {
 		return err
