@@ -43,13 +43,14 @@ func TestAGuestUpgradesItsBootLoaderAndItsServices(t *testing.T) {
 func TestTemporaryFilesDoNotExhaustTheMemory(t *testing.T) {
 	r := bootAlone(t)
 	r.sh("touch /run/same-boot; systemd-run --unit bystander sleep 1000; systemctl start user-runtime-dir@0")
-	r.sh("head -c 400M /dev/zero >/tmp/.download")
-	for _, dir := range []string{"/dev/shm", "/dev", "/run", "/run/user/0"} {
-		require.Contains(t, r.sh(fmt.Sprintf("head -c 400M /dev/zero >%s/download; rm %[1]s/download", dir)), "No space left", dir)
+	const fill = "head -c 400M /dev/zero >%s/download; true"
+	for _, dir := range []string{"/dev", "/run", "/run/user/0"} {
+		require.Contains(t, r.sh(fmt.Sprintf(fill+"; rm %[1]s/download", dir)), "No space left", dir)
+	}
+	for _, dir := range []string{"/tmp", "/dev/shm"} { // Both stay full.
+		require.Contains(t, r.sh(fmt.Sprintf(fill, dir)), "No space left", dir)
 	}
 	r.sh("test -e /run/same-boot && systemctl is-active bystander")
-	r.restart()
-	r.sh("test ! -e /tmp/.download")
 }
 
 func TestAnOrdinaryUserCanPing(t *testing.T) {

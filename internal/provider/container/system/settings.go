@@ -35,7 +35,11 @@ func (b *boot) writeSettings() error {
 	if err != nil {
 		return err
 	}
-	for name, content := range map[string]string{"config.json": config, "logind.conf": b.expand("logind.conf"), "boot_id": newBootID()} {
+	files := map[string]string{"config.json": config, "boot_id": newBootID()}
+	for _, template := range []string{"logind.conf", "units/tmp.mount.d/infra-guest.conf"} {
+		files[template] = b.expand(template)
+	}
+	for name, content := range files {
 		if err := os.WriteFile(stage+"/"+name, []byte(content), 0o644); err != nil { //nolint:gosec // every user of the guest reads them
 			return err
 		}
@@ -44,10 +48,10 @@ func (b *boot) writeSettings() error {
 }
 
 // expand returns a file of the bundle with the values of its variables. A tmpfs would otherwise take its size from
-// the host's memory. The shares are the usual ones of Linux and systemd, which requires some room in /run.
+// the host's memory. A full /tmp and a full /dev/shm together leave a third, and systemd requires some room in /run.
 func (b *boot) expand(name string) string {
 	memory := b.Spec.Memory
-	values := map[string]int64{"SHM_SIZE": memory / 2, "RUN_SIZE": max(memory/5, 48<<20), "USER_RUN_SIZE": memory / 10, "LAST_ID": mappedIDs - 1}
+	values := map[string]int64{"TMP_SIZE": memory / 3, "RUN_SIZE": max(memory/5, 48<<20), "USER_RUN_SIZE": memory / 10, "LAST_ID": mappedIDs - 1}
 	template, _ := bundle.ReadFile("bundle/" + name) // it is embedded
 	return os.Expand(string(template), func(variable string) string { return strconv.FormatInt(values[variable], 10) })
 }

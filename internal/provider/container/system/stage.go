@@ -28,12 +28,11 @@ const (
 //go:embed bundle
 var bundle embed.FS
 
-// maskedUnits cannot work in a container, or would act on the host's behalf. tmp.mount would take its size
-// from the host's memory.
+// maskedUnits cannot work in a container, or would act on the host's behalf.
 var maskedUnits = []string{
 	"systemd-remount-fs.service", "systemd-growfs-root.service", "systemd-modules-load.service", "systemd-firstboot.service",
 	"sys-kernel-debug.mount", "sys-kernel-tracing.mount", "sys-kernel-config.mount", "systemd-networkd-wait-online.service",
-	"systemd-timesyncd.service", "grub-common.service", "console-getty.service", "tmp.mount",
+	"systemd-timesyncd.service", "grub-common.service", "console-getty.service",
 }
 
 // enabledUnits maps each link that enables a unit of the bundle to that unit.
