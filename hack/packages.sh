@@ -39,6 +39,7 @@ openssh-client               test,postgres,race,e2e,qemu,node  ssh
 restic                       test,race                         restic
 sqlite3                      test,race                         sqlite3
 curl                         test,standalone                   curl
+procps                       test,race                         pkill
 jq                           test                              jq
 rsync                        tools                             rsync
 ansible-core                 tools                             ansible-playbook

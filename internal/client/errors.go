@@ -1,8 +1,14 @@
 package client
 
-import "errors"
+import (
+	"errors"
+
+	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
+)
 
 var (
+	// ErrGuestUnreachable means that a guest has not answered.
+	ErrGuestUnreachable = guestclient.ErrUnreachable
 	// errReverted means that another client has undone the edit for which an operation waits.
 	errReverted = errors.New("the contract was edited again, or the move was aborted")
 	// errNoSuchBackup means that the repository has no backup with the requested ID.

@@ -92,7 +92,7 @@ func (c *Client) Dial(ctx context.Context, g GuestRef) (*guestclient.Client, err
 	return guestclient.Dial(ctx, config)
 }
 
-// Report logs in to a guest, and returns its agent's report.
+// Report logs in to a guest, and returns its agent's report. The error can wrap ErrGuestUnreachable.
 func (c *Client) Report(ctx context.Context, cc *v1alpha1.ComputeContract) (compute.Report, error) {
 	conn, err := c.Dial(ctx, DirectGuest{ComputeContract: cc})
 	if err != nil {

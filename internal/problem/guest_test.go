@@ -176,6 +176,8 @@ func TestAFullDiskIsCriticalAndAKillOrCrashIsAWarningForADay(t *testing.T) {
 		}
 		return lines
 	}
+	require.Equal(t, []string{"critical DiskFull ssh db", "warning Crashed", "warning OutOfMemory ssh db"}, summary(0), "a resize would lose the files")
+	cc.Spec.Data, cc.Spec.Backup = &v1alpha1.ContractData{}, &v1alpha1.BackupLocation{}
 	const disk, memory = "critical DiskFull resize db --storage SIZE", "warning OutOfMemory resize db --memory SIZE"
 	require.Equal(t, []string{disk, "warning Crashed", memory}, summary(22*time.Hour))
 	require.Equal(t, []string{disk, memory}, summary(23*time.Hour))

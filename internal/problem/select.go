@@ -2,7 +2,9 @@ package problem
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -81,20 +83,28 @@ func (w *Workspace) InTransition(subjects []Subject) (lines []string) {
 }
 
 // RefreshReports asks the subjects' guests for their reports, which the stored conditions repeat only for a guest
-// with checks or backups. It keeps the stored conditions of a guest that does not answer before ctx ends.
-func (w *Workspace) RefreshReports(ctx context.Context, contracts *client.Client, subjects []Subject, now time.Time) {
+// with checks or backups. It returns the guests that have not answered before ctx has ended, and keeps their conditions.
+func (w *Workspace) RefreshReports(ctx context.Context, contracts *client.Client, subjects []Subject, now time.Time) (silent []string) {
 	var reads sync.WaitGroup
+	var mu sync.Mutex // guards silent
 	for name, stored := range w.Contracts {
-		if !compute.Held(stored) || compute.Unreachable(stored) || !slices.ContainsFunc(subjects, w.SubjectOfContract(name).Concerns) {
+		subject := w.SubjectOfContract(name)
+		if !compute.Held(stored) || compute.Unreachable(stored) || !slices.ContainsFunc(subjects, subject.Concerns) {
 			continue
 		}
 		cc := stored.DeepCopy()
 		w.Contracts[name] = cc
 		reads.Go(func() {
-			if report, err := contracts.Report(ctx, cc); err == nil {
+			switch report, err := contracts.Report(ctx, cc); {
+			case err == nil:
 				compute.ApplyReport(cc, report, now)
+			case errors.Is(err, client.ErrGuestUnreachable):
+				mu.Lock()
+				defer mu.Unlock()
+				silent = append(silent, path.Join(subject.Name, subject.Contract))
 			}
 		})
 	}
 	reads.Wait()
+	return silent
 }

@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/problem"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // loginStatusTimeout limits how long the search for a guest's problems can delay a login.
@@ -127,7 +128,9 @@ func (o *statusOptions) refreshReports(ctx context.Context, f *factory, c *clien
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	w.RefreshReports(ctx, contracts, subjects, o.Clock.Now())
+	for _, name := range w.RefreshReports(ctx, contracts, subjects, o.Clock.Now()) {
+		fmt.Fprintf(o.Err, "Warning: %s does not answer from this computer, so it may have run out of memory. If that lasts, restart it.\n", printable.Line(name))
+	}
 	return nil
 }
 

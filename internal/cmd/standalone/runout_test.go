@@ -2,16 +2,16 @@ package standalone
 
 import (
 	"errors"
+	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
 	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
+	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
@@ -32,16 +32,20 @@ func (m *machine) awaitStatus(want string, names ...string) (text string) {
 
 func TestACrashIsReportedWithABackupOrOnRequest(t *testing.T) {
 	t.Parallel()
+	testneed.Programs(t, "pkill")
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request-from", m.did())
 	m.start()
 	m.plugin("create", "db", "--data", "/srv/db", "-q")
 	m.plugin("create", "idle", "-q")
-	for _, helper := range testmachine.Helpers(t, m.data) {
-		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(helper)))
-		require.NoError(t, err)
-		require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
+	signalAgents := func(signal string) {
+		for _, helper := range testmachine.Helpers(t, m.data) {
+			require.NoError(t, exec.CommandContext(t.Context(), "pkill", signal, "--parent", filepath.Base(filepath.Dir(helper))).Run())
+		}
 	}
+	signalAgents("-STOP")
+	m.awaitStatus("idle/guest does not answer", "idle")
+	signalAgents("-KILL")
 	m.awaitStatus("idle: Crashed (warning", "idle")
 	m.awaitStatus("db: Crashed (warning", "db")
 	m.plugin("backup", "db", "-q")

@@ -134,7 +134,11 @@ func (c *Controller) Run(ctx context.Context) error {
 func (c *Controller) Shortage(workspace, did string, size *socialweb.MarketRfp_Size) string {
 	for _, o := range c.api.Offers(workspace) {
 		if o.Status.DID == did {
-			return Full(o, did, size, c.api.Guests(Key{Workspace: workspace, Offer: o.Name}))
+			guests := c.api.Guests(Key{Workspace: workspace, Offer: o.Name})
+			if lacking := lackingCapacity(o, size, guests); lacking != "" || Full(o, did, size, guests) == "" {
+				return lacking
+			}
+			return fmt.Sprintf("guestsPerRequester is %d", *o.Spec.GuestsPerRequester)
 		}
 	}
 	return ""

@@ -135,7 +135,7 @@ func refsOf(d *v1alpha1.ManagedDeployment, did string) (rfp, bid *market.Ref) {
 	return &market.Ref{Uri: uri, Cid: d.Annotations[market.AnnotationRFPCID]}, &market.Ref{Uri: market.URI(did, key), Cid: d.Annotations[market.AnnotationBidCID]}
 }
 
-// Full returns why an offer cannot host one more guest, or "" if it can.
+// Full returns why an offer cannot host one more guest, or "" if it can. The text can become public.
 func Full(o *v1alpha1.ComputeOffer, requester string, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
 	of := 0
 	for _, g := range guests {
@@ -144,10 +144,10 @@ func Full(o *v1alpha1.ComputeOffer, requester string, size *socialweb.MarketRfp_
 		}
 	}
 	if limit := o.Spec.GuestsPerRequester; limit != nil && of >= int(*limit) {
-		return fmt.Sprintf("the requester already has %d guests, and guestsPerRequester is %d", of, *limit)
+		return fmt.Sprintf("the requester already has %d guests, the maximum that the offer allows", of)
 	}
-	if o.Spec.Capacity == nil {
-		return ""
+	if lackingCapacity(o, size, guests) != "" {
+		return "the offer does not have enough capacity for the guest"
 	}
-	return lackingCapacity(o, size, guests)
+	return ""
 }

@@ -77,7 +77,7 @@ func TestReservations(t *testing.T) {
 	seen.Name = r.taken[key(alice, "1")].Name
 	reserve(key(bob, "3"), one, true, seen)
 	reserve(key(bob, "4"), one, false, seen)
-	if full := r.full(key(alice, "5"), o, one, []*v1alpha1.ManagedDeployment{seen}); full != "the guests would require 4 of cpu, and capacity.cpu is 3" {
+	if full := r.full(key(alice, "5"), o, one, []*v1alpha1.ManagedDeployment{seen}); full != "the offer does not have enough capacity for the guest" {
 		t.Errorf("full = %q, want a message about the capacity", full)
 	}
 }

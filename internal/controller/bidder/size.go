@@ -41,8 +41,12 @@ func setSize(w *v1alpha1.Workload, providerName string, s *socialweb.MarketRfp_S
 }
 
 // lackingCapacity returns which part of the offer's capacity one more guest of the given size would exceed, or "".
-// The offer's capacity must not be nil.
+// The text is only for the offer's owner.
 func lackingCapacity(o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
+	c := o.Spec.Capacity
+	if c == nil {
+		return ""
+	}
 	var cpu, memory, storage resource.Quantity
 	add := func(s guestsize.Size) {
 		cpu.Add(*s.CPU)
@@ -56,7 +60,6 @@ func lackingCapacity(o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, g
 			add(guestsize.Effective(g.Spec.Provider, guestsize.Size{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage}))
 		}
 	}
-	c := o.Spec.Capacity
 	for _, r := range []struct {
 		key           string
 		needed, limit *resource.Quantity

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 
@@ -21,7 +20,10 @@ func (a *Agent) exemptFromNeedrestart() {
 		return
 	}
 	err := os.MkdirAll(filepath.Dir(needrestartFile), 0o755) //nolint:gosec // as in needrestart's package
-	if err = cmp.Or(err, atomicfile.Write(needrestartFile, []byte(needrestartText), 0o644)); err != nil {
+	if err == nil {
+		err = atomicfile.Write(needrestartFile, []byte(needrestartText), 0o644)
+	}
+	if err != nil {
 		a.log.Error(err, "Failed to keep needrestart from restarting the agent")
 	}
 }

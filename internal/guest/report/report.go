@@ -49,7 +49,7 @@ type history struct {
 }
 
 // Collector produces the reports of a guest. It ignores errors of the disk, because a guest with a full or
-// read-only disk must still start. It then remembers an event only until the agent exits. It does not sync, so that a
+// read-only disk must still start. It then remembers an event only until the agent exits. Only Run syncs, so that a
 // busy disk delays neither a start nor a report.
 type Collector struct {
 	Config
@@ -81,8 +81,9 @@ func (c *Collector) End() {
 	_ = os.Remove(c.path(runningFile))
 }
 
-// Run dates the kills until ctx is canceled.
+// Run makes the mark of Begin survive a crash, and then dates the kills until ctx is canceled.
 func (c *Collector) Run(ctx context.Context) {
+	_, _ = atomicfile.Sync(c.path(runningFile)), atomicfile.Sync(c.State)
 	for c.Kills != "" {
 		select {
 		case <-ctx.Done():

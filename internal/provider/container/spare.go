@@ -95,8 +95,8 @@ func (s *spares) replace(ctx context.Context, dir string) error {
 func copyDurably(ctx context.Context, from, to string) error {
 	// The name is unique, because several controllers can share the directory.
 	partial := fmt.Sprintf("%s-%d", to, time.Now().UnixNano())
-	defer os.Remove(partial) //nolint:errcheck // on success, the file has been renamed
-	if output, err := exec.CommandContext(ctx, "cp", "--reflink=auto", from, partial).CombinedOutput(); err != nil {
+	defer os.Remove(partial)                                                                                         //nolint:errcheck // on success, the file has been renamed
+	if output, err := exec.CommandContext(ctx, "cp", "--reflink=auto", from, partial).CombinedOutput(); err != nil { //nolint:gosec // paths of the cache
 		return errors.Join(err, errors.New(strings.TrimSpace(string(output))))
 	}
 	if err := atomicfile.Sync(partial); err != nil {

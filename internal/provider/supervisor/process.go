@@ -2,7 +2,6 @@ package supervisor
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -148,7 +147,7 @@ func (p *process) signalAndWait(signal unix.Signal, timeout time.Duration) (exit
 		return err == nil, err
 	}
 	defer handle.Close() //nolint:errcheck // nothing was written
-	if err := cmp.Or(send(handle, signal), handle.SetReadDeadline(time.Now().Add(timeout))); err != nil {
+	if err := errors.Join(send(handle, signal), handle.SetReadDeadline(time.Now().Add(timeout))); err != nil {
 		return false, fmt.Errorf("process %d: %w", p.PID, err)
 	}
 	return await(handle), nil

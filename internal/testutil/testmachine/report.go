@@ -51,7 +51,6 @@ func (r *Rented) RunOut(t *testing.T, p *supervisor.Provider) {
 	restart()
 	require.Equal(t, []string{socialweb.ReasonOutOfMemory}, reasons())
 
-	r.Expect(&g, "sync", "")
 	pid, err := strconv.Atoi(filepath.Base(filepath.Dir(Helpers(t, r.Dir)[0])))
 	require.NoError(t, err)
 	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))

@@ -70,10 +70,10 @@ func (b *boot) mountStage() error {
 		mkdir(filepath.Join(unitsDir, filepath.Dir(link)))
 		errs = append(errs, os.Symlink("../"+unit, filepath.Join(unitsDir, link)))
 	}
+	errs = append(errs, bindFile(b.Groups.memoryEvents(), filepath.Join(mkdir(sharedDir), filepath.Base(guest.ContainerMemoryEvents))))
 	// The second call replaces the flags of the host's mount, which can include noexec.
-	agent := filepath.Join(mkdir(sharedDir), agentFile)
+	agent := filepath.Join(sharedDir, agentFile)
 	errs = append(errs, bindFile(b.Agent, agent), unix.Mount("", agent, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY|unix.MS_NOSUID, ""))
-	errs = append(errs, bindFile(b.Groups.memoryEvents(), filepath.Join(sharedDir, filepath.Base(guest.ContainerMemoryEvents))))
 	if b.Probe == nil {
 		meta, err := os.ReadFile(filepath.Join(b.Dir, "seed", "meta-data"))
 		errs = append(errs, err, os.WriteFile(sharedDir+"/meta-data", meta, 0o644)) //nolint:gosec // it contains no secrets
