@@ -341,7 +341,7 @@ e2e-qemu: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run guests as
 
 .PHONY: e2e-containers
 e2e-containers: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run guests as system containers, and test their limits (requires root)
-	$(E2E_TEST) -timeout 30m ./internal/provider/container
+	$(E2E_TEST) -timeout 30m ./internal/provider/container/...
 
 .PHONY: e2e-debian
 e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the agent with Debian's OpenSSH and cloud-init, and rent a Debian machine (requires root)

@@ -4,6 +4,7 @@ package container_test
 
 import (
 	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -34,6 +35,20 @@ func TestAHostThatCannotRunContainersGetsTheRemedy(t *testing.T) {
 		require.Error(t, err, script)
 		require.Contains(t, string(output), remedy, script)
 	}
+}
+
+// The test runs itself on a host that claims to have systemd, but on which nothing answers.
+func TestAFailedScopeIsReported(t *testing.T) {
+	const inside = "TEST_WITH_BROKEN_SYSTEMD"
+	if os.Getenv(inside) == "" {
+		output, err := exec.Command("unshare", "--mount", "sh", "-ec",
+			`mount -t tmpfs none /run; mkdir -p /run/systemd/system; `+inside+`=1 exec "$0" -test.run "^$1$"`, os.Args[0], t.Name()).CombinedOutput()
+		require.NoError(t, err, "%s", output)
+		return
+	}
+	problems := start(t, t.TempDir()).Health(t.Context(), nil)
+	require.Len(t, problems, 1)
+	require.Contains(t, problems[0].Message, "systemd-run --scope")
 }
 
 func TestAMissingCrunIsReportedAndKeepsTheProvider(t *testing.T) {

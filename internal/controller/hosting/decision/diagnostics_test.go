@@ -30,6 +30,14 @@ func TestAPausedGuestIsNotReadyAndNotRestarted(t *testing.T) {
 	}
 }
 
+func TestAGuestWithItsEarlierDiskIsReportedAndKeepsRunning(t *testing.T) {
+	small := guest(v1alpha1.GuestRunning, func(g *provider.Guest) { g.Reason = provider.CodeDiskNotGrown })
+	next := Decide(observed(was(v1alpha1.DeploymentReady, 2), ledger(2, "new", small)))
+	if next.Do != Wait || next.Status.Phase != v1alpha1.DeploymentReady || next.Status.DiagnosticCode != provider.CodeDiskNotGrown {
+		t.Errorf("decision = %+v, want Wait, Ready and DiskNotGrown", next)
+	}
+}
+
 func TestDiagnosticConditionsLastAsLongAsTheirCause(t *testing.T) {
 	o := observed(ledger(2, "new", guest(v1alpha1.GuestStarting, func(g *provider.Guest) { g.BootProblem = "its console is empty" })))
 	o.Seen.Warning = &provider.Warning{Reason: "KVMUnavailable", Message: "no KVM"}
