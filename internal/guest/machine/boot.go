@@ -111,13 +111,27 @@ func install() error {
 	for from, to := range map[string]string{seed: agentSeed, "/proc/self/exe": agent} {
 		content, err := os.ReadFile(from)
 		if err == nil {
-			err = atomicfile.Write(root+to, content, 0o755)
+			err = replace(root+to, content)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return writeDefaultEtc()
+}
+
+// replace writes a file on the disk. If the disk is full, it mounts a copy in memory over the earlier file, so that
+// the owner can log in and free some space.
+func replace(path string, content []byte) error {
+	err := atomicfile.Write(path, content, 0o755)
+	if !errors.Is(err, unix.ENOSPC) {
+		return err
+	}
+	inMemory := "/dev/.infra-boot-" + filepath.Base(path)
+	if err := os.WriteFile(inMemory, content, 0o755); err != nil { //nolint:gosec // every user runs the agent
+		return err
+	}
+	return unix.Mount(inMemory, path, "", unix.MS_BIND, "")
 }
 
 // writeDefaultEtc creates the files /etc/passwd, /etc/group and /etc/hosts if the initrd did not
