@@ -45,6 +45,8 @@ var commands = map[string]command{
 	"runuser":        switchCommand("runuser", parseSu),
 	"cloud-init-per": cloudInitPer,
 	"data":           serveData,
+	"compose":        runProject,
+	"infra-compose":  runProject,
 
 	freeze.WatchdogCommand: watchdog,
 	prepare.RunCommand:     runPreparation,
@@ -71,6 +73,7 @@ In a guest, as root:
   infra-guest log [--follow]
   infra-guest acknowledge
   infra-guest data [--version | --capabilities | --ports]
+  infra-guest compose COMMAND
   poweroff, halt, reboot, shutdown [-r] [now | +MINUTES], shutdown -c
 `
 

@@ -15,12 +15,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/data"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/ports"
+	"socialweb.computer/infra-apiserver/internal/guest/runner"
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
 )
 
 // serveData serves the requester's backups and restores on standard input and output.
 func serveData(s streams, args []string) (int, error) {
-	var version, capabilities, listening, begin, secrets, start, update bool
+	var version, capabilities, listening, begin, secrets, start, update, installRunner bool
 	if err := parse(s, "data", args, func(f *flag.FlagSet) {
 		f.BoolVar(&version, "version", false, "print the version of the protocol")
 		f.BoolVar(&capabilities, "capabilities", false, "print the optional features of this program")
@@ -29,6 +30,7 @@ func serveData(s streams, args []string) (int, error) {
 		f.BoolVar(&secrets, "prepare-secrets", false, "read the Secret for that script as a JSON object")
 		f.BoolVar(&start, "start", false, "read a configuration, and start the prepared units for an agent that cannot")
 		f.BoolVar(&update, "update", false, "read an update or null, apply it, and print the settings")
+		f.BoolVar(&installRunner, "runner", false, "install this program as the runner of a Compose project")
 	}); err != nil {
 		return 0, err
 	}
@@ -47,6 +49,8 @@ func serveData(s streams, args []string) (int, error) {
 		return 0, storePreparationSecrets(s)
 	case update:
 		return 0, updateSettings(s)
+	case installRunner:
+		return 0, runner.InstallSelf()
 	case start:
 		return 0, startPrepared(s)
 	}

@@ -1,0 +1,102 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/runner"
+)
+
+const composeUsage = `infra-compose runs the Compose project that kubectl infra deploy has put into the guest's Secret.
+
+  check [REVISION]    succeeds if the Secret's revision works, and prints the warnings about it
+  compose ARGUMENT…   runs docker compose in the project
+  install             installs Docker and the service infra-compose
+  serve, stop         run and stop the project, as that service does
+  session             answers the requests of the plugin
+
+For plugins and guests of earlier releases:
+
+  wait REVISION       prints the output of a revision's update, and exits with its result
+  again               applies the Secret's revision again
+  mark BACKUP         records the backup that precedes an update, and prints the last revision that worked
+  previous            prints the backup and then the archive for a rollback
+  apply               replaces the script that has received a new revision
+`
+
+// waitCodes has the exit codes of the command wait.
+var waitCodes = map[project.Outcome]int{
+	project.Succeeded: 0, project.Interrupted: 1, project.Refused: 10, project.Failed: 11, project.NotDelivered: 12,
+}
+
+// runProject is the program project.Program.
+func runProject(s streams, args []string) (int, error) {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	r, padded := runner.New(), append(args[:len(args):len(args)], "", "")
+	switch name, argument := padded[0], padded[1]; name {
+	case "check":
+		warnings, err := runner.CheckOnly().Check(ctx, argument)
+		for _, warning := range warnings {
+			fmt.Fprintln(s.out, "Warning:", warning)
+		}
+		return 0, err
+	case "compose":
+		return 0, execCompose(r, args[1:])
+	case "install":
+		return 0, r.Install(ctx, os.Getenv(guest.SecretsVariable), s.err)
+	case "serve":
+		err := r.Serve(ctx, s.err)
+		if errors.Is(err, runner.ErrUpgraded) && ctx.Err() == nil {
+			err = syscall.Exec(project.Runner, os.Args, os.Environ()) //nolint:gosec // the arguments are this program's own
+		}
+		return 0, err
+	case "stop":
+		return 0, r.Stop(ctx)
+	case "session":
+		return 0, r.Session(ctx, s.in, s.out)
+	case "wait":
+		result := r.Wait(ctx, argument, s.out)
+		if result.Message != "" {
+			fmt.Fprintln(s.out, "Failed:", result.Message)
+		}
+		return waitCodes[result.Outcome], nil
+	case "again":
+		return 0, r.Again(ctx)
+	case "mark":
+		last, err := r.Mark(argument)
+		if last != "" {
+			fmt.Fprintln(s.out, last)
+		}
+		return 0, err
+	case "previous":
+		backup, archive, err := r.Previous()
+		if err == nil {
+			_, err = fmt.Fprintf(s.out, "%s\n%s", backup, archive)
+		}
+		return 0, err
+	case "apply":
+		return 0, r.TakeOver(ctx)
+	}
+	fmt.Fprint(s.err, composeUsage)
+	return 0, errUsage
+}
+
+func execCompose(r *runner.Runner, args []string) error {
+	args, environment, err := r.ComposeCommand(args)
+	if err != nil {
+		return err
+	}
+	program, err := exec.LookPath(args[0])
+	if err != nil {
+		return err
+	}
+	return syscall.Exec(program, args, append(environment, os.Environ()...)) //nolint:gosec // the user chooses the command
+}

@@ -1,0 +1,120 @@
+package project
+
+import (
+	"slices"
+)
+
+// Version is the version of the protocol. It increases whenever a plugin requires more of the runner.
+const Version = 1
+
+// SessionCommand is the shell command that starts a session. Each line of its input is a Request, and each line
+// of its output is an Answer. The first Answer has only the runner's version, which is 0 if there is no runner.
+const SessionCommand = "test -x " + Runner + " && exec " + Runner + ` compose session; echo '{"version": 0}'`
+
+// Operation is what a Request asks for.
+type Operation string
+
+// An update is Stage, Expect, a write of the Secret, and Await.
+const (
+	// Check succeeds if the guest has the Secret that SecretID names, and that revision works.
+	Check Operation = "Check"
+	// Preview returns the Plan for Secret as far as it is known without a pull. It changes nothing.
+	Preview Operation = "Preview"
+	// Stage validates Secret, pulls its images, and returns the Plan. It changes nothing that runs.
+	Stage Operation = "Stage"
+	// Expect records Backup, and asks for a new attempt as soon as the guest has the Secret that SecretID names.
+	Expect Operation = "Expect"
+	// Await returns the outcome of that attempt. Without Expect, any attempt for SecretID counts.
+	Await Operation = "Await"
+	// Previous returns the Archive for a rollback, and the Backup from before the update that it undoes.
+	Previous Operation = "Previous"
+)
+
+// Request is a message to the runner.
+type Request struct {
+	ID        string    `json:"id"`
+	Operation Operation `json:"operation"`
+	Secret    Secret    `json:"secret,omitzero"`
+	SecretID  SecretID  `json:"secretID,omitzero"`
+	Backup    string    `json:"backup,omitempty"`
+}
+
+// Answer is a message from the runner. A request gets any number of answers with a Log, and then one with a Result.
+type Answer struct {
+	Version *int `json:"version,omitempty"`
+	// Request is the ID of the request.
+	Request string  `json:"request,omitempty"`
+	Log     string  `json:"log,omitempty"`
+	Result  *Result `json:"result,omitempty"`
+}
+
+// Outcome says how a request or an attempt has ended.
+type Outcome string
+
+// These are the outcomes.
+const (
+	Succeeded Outcome = "Succeeded"
+	// Refused means that nothing that runs was changed.
+	Refused Outcome = "Refused"
+	// Failed means that the revision was started, and does not work.
+	Failed Outcome = "Failed"
+	// NotDelivered means that the guest has not received the Secret.
+	NotDelivered Outcome = "NotDelivered"
+	// Interrupted means that another Secret, a move or a shutdown has ended the attempt.
+	Interrupted Outcome = "Interrupted"
+)
+
+// Result ends a request.
+type Result struct {
+	Outcome Outcome `json:"outcome"`
+	// Message explains any outcome other than Succeeded. Like a Log, it can contain the project's variables.
+	Message  string   `json:"message,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+	Plan     *Plan    `json:"plan,omitempty"`
+	Archive  []byte   `json:"archive,omitempty"`
+	Backup   string   `json:"backup,omitempty"`
+	// CanRollBack is true if Expect has found another revision that has worked.
+	CanRollBack bool `json:"canRollBack,omitempty"`
+}
+
+// Plan describes what an update changes. It contains no value of a variable.
+type Plan struct {
+	Changes []Change `json:"changes,omitempty"`
+	// LeftBehind describes the data that no service uses after the update, and how to keep using it.
+	LeftBehind []string `json:"leftBehind,omitempty"`
+	Warnings   []string `json:"warnings,omitempty"`
+}
+
+// Action is what happens to the containers of a service.
+type Action string
+
+// These are the actions.
+const (
+	Add      Action = "add"
+	Recreate Action = "recreate"
+	Remove   Action = "remove"
+	// Run means that a migration runs again in its container.
+	Run Action = "run"
+)
+
+// Change describes the update of one service.
+type Change struct {
+	Service string `json:"service"`
+	Action  Action `json:"action"`
+	// OldImage and NewImage are set if the image changes. They include a short digest if the tag stays the same.
+	OldImage string `json:"oldImage,omitempty"`
+	NewImage string `json:"newImage,omitempty"`
+	// Variables names the variables that change.
+	Variables []string `json:"variables,omitempty"`
+	// Attributes names the other attributes that change, such as ports.
+	Attributes []string `json:"attributes,omitempty"`
+	// Files lists the uploads that change, below Root.
+	Files []string `json:"files,omitempty"`
+	// Dependency names a recreated service that is the only reason for the change.
+	Dependency string `json:"dependency,omitempty"`
+}
+
+// ChangesImage reports whether a service gets another image.
+func (p *Plan) ChangesImage() bool {
+	return slices.ContainsFunc(p.Changes, func(c Change) bool { return c.NewImage != "" })
+}

@@ -1,0 +1,148 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+)
+
+// stagedLifetime is how long a staged revision waits for its Secret.
+const stagedLifetime = time.Hour
+
+// repositoriesFile lists the repositories that the project has used, and the IDs of the images that it has loaded.
+// The cleanup deletes no other image.
+const repositoriesFile = "repositories.json"
+
+func (f files) rememberRepository(name string) error {
+	known, err := readJSON[[]string](f.local(repositoriesFile))
+	if err != nil || slices.Contains(known, name) {
+		return err
+	}
+	return f.writeJSON(f.local(repositoriesFile), append(known, name))
+}
+
+// cleanUp deletes the revisions and the images that no rollback can use. It does nothing while a revision is staged.
+func (r *Runner) cleanUp(ctx context.Context) error {
+	unlock, err := r.tryLock(imagesLock, unix.LOCK_EX)
+	if unlock == nil {
+		return err
+	}
+	defer unlock()
+	if err := r.remove(r.local("work")); err != nil {
+		return err
+	}
+	pins, err := r.forgetRevisions()
+	if err != nil {
+		return err
+	}
+	if err := r.removeImages(ctx, pins); err != nil {
+		return err
+	}
+	return r.removeSavedImages(pins)
+}
+
+// forgetRevisions returns the pins of the revisions that remain.
+func (r *Runner) forgetRevisions() (pins []string, _ error) {
+	wanted := []string{r.revisionOf(active), r.revisionOf(good), r.revisionOf(previous)}
+	if secret, err := r.readSecret(); err == nil {
+		wanted = append(wanted, secret.ID().Revision)
+	}
+	dirs, _ := filepath.Glob(r.state(strings.Repeat("[0-9a-f]", 64))) // The pattern is valid.
+	for _, dir := range dirs {
+		v, err := r.revision(filepath.Base(dir))
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range v.services { // The script has kept no such list.
+			if err := r.rememberRepository(s.repository); err != nil {
+				return nil, err
+			}
+		}
+		stagedAt, _ := readJSON[time.Time](v.file(stagedFile))
+		if slices.Contains(wanted, v.id) || r.now().Sub(stagedAt) < stagedLifetime {
+			for _, pin := range v.pins {
+				pins = append(pins, pin)
+			}
+			continue
+		}
+		if err := r.rename(dir, r.local("work", v.id)); err != nil { // A revision is either complete or absent.
+			return nil, err
+		}
+	}
+	return pins, r.remove(r.local("work"))
+}
+
+func (r *Runner) removeImages(ctx context.Context, pins []string) error {
+	var kept []string
+	for _, pin := range pins {
+		_, image, err := r.localImage(ctx, pin)
+		if err != nil && !errors.Is(err, docker.ErrNotFound) {
+			return err
+		}
+		kept = append(kept, image.ID)
+	}
+	known, err := readJSON[[]string](r.local(repositoriesFile))
+	if err != nil {
+		return err
+	}
+	images, err := r.docker.Images(ctx)
+	if err != nil {
+		return err
+	}
+	for _, image := range images {
+		if !slices.Contains(kept, image.ID) {
+			for _, name := range ownNames(image, known) {
+				_ = r.docker.RemoveImage(ctx, name) // It fails if a container has the image.
+			}
+		}
+	}
+	return nil
+}
+
+// ownNames returns the names that an image has in the given repositories. An image that was built in the guest
+// has no digest, and is left alone.
+func ownNames(image docker.Image, repositories []string) (names []string) {
+	if slices.Contains(repositories, image.ID) && len(image.RepoTags)+len(image.RepoDigests) == 0 {
+		return []string{image.ID}
+	}
+	for _, pin := range image.RepoDigests {
+		if repository, _, _ := strings.Cut(pin, "@"); slices.Contains(repositories, repository) {
+			tags := slices.DeleteFunc(slices.Clone(image.RepoTags), func(tag string) bool { return !strings.HasPrefix(tag, repository+":") })
+			names = slices.Concat(tags, names, []string{pin})
+		}
+	}
+	return names
+}
+
+func (r *Runner) removeSavedImages(pins []string) error {
+	var kept []string
+	for _, pin := range pins {
+		saved, err := readJSON[savedImage](r.savedImageFile(pin))
+		if err != nil {
+			return err
+		}
+		kept = append(kept, r.savedImageFile(pin))
+		for _, blob := range saved.blobs() {
+			kept = append(kept, r.state(imagesDir, blob))
+		}
+	}
+	for _, dir := range []string{r.state(imagesDir), r.state(imagesDir, blobsDir)} { // No image may outlast its blobs.
+		entries, _ := os.ReadDir(dir)
+		for _, e := range entries {
+			if name := filepath.Join(dir, e.Name()); !e.IsDir() && !slices.Contains(kept, name) {
+				if err := r.remove(name); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,186 @@
+package runner
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// facts is what a plan must know about the guest.
+type facts struct {
+	volumes []docker.Volume
+	// replaced says for the key of an upload whether the update copies it.
+	replaced map[string]bool
+	// hasData says for the name of an abandoned place whether a service has written to it.
+	hasData map[string]bool
+}
+
+// describe returns the plan for the update from one revision to another, or why the update is impossible.
+func describe(old, v *revision, f facts) (*project.Plan, error) {
+	plan := &project.Plan{Changes: changes(old, v, f)}
+	for _, key := range slices.Sorted(maps.Keys(v.Volumes)) {
+		wanted := v.Volumes[key]
+		switch state := stateOfVolume(wanted, f.volumes); {
+		case state == volumeConflicts && old.id != v.id:
+			return nil, fmt.Errorf("the volume %s has data, so its driver and driver_opts cannot change: undo that change, or give the volume "+
+				"another name, with which it starts empty", key)
+		case state == volumeConflicts:
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("the volume %s has data, so its driver and driver_opts do not apply", key))
+		case state == volumeMatches && !maps.Equal(old.Volumes[key].Labels, wanted.Labels) && old.id != "":
+			plan.Warnings = append(plan.Warnings, fmt.Sprintf("the volume %s keeps its labels, because Docker cannot change them", key))
+		}
+	}
+	for _, place := range abandoned(old, v) {
+		if f.hasData[place.name()] {
+			plan.LeftBehind = append(plan.LeftBehind, place.String())
+		}
+	}
+	return plan, nil
+}
+
+func changes(old, v *revision, f facts) (list []project.Change) {
+	var recreated []string
+	for _, s := range v.services {
+		if before := old.service(s.name); before == nil {
+			list = append(list, project.Change{Service: s.name, Action: project.Add, NewImage: s.image})
+		} else if change := compare(old, v, before, s, f); change.Action != "" {
+			list, recreated = append(list, change), append(recreated, s.name)
+		}
+	}
+	dependents := v.dependents(recreated) // The guest's Compose recreates them too.
+	for _, s := range v.services {
+		switch {
+		case old.service(s.name) == nil || slices.Contains(recreated, s.name):
+		case dependents[s.name] != "":
+			list = append(list, project.Change{Service: s.name, Action: project.Recreate, Dependency: dependents[s.name]})
+		case s.migration && old.id != v.id:
+			list = append(list, project.Change{Service: s.name, Action: project.Run})
+		}
+	}
+	for _, s := range old.services {
+		if v.service(s.name) == nil {
+			list = append(list, project.Change{Service: s.name, Action: project.Remove})
+		}
+	}
+	return list
+}
+
+// compare returns a change without an action if a service stays as it is.
+func compare(old, v *revision, before, s *service, f facts) project.Change {
+	c := project.Change{Service: s.name}
+	switch oldPin, pin := old.pins[before.image], v.pins[s.image]; {
+	case oldPin == pin:
+	case before.image != s.image:
+		c.OldImage, c.NewImage = before.image, s.image
+	default:
+		c.OldImage, c.NewImage = withDigest(s.image, oldPin), withDigest(s.image, pin)
+	}
+	was, _ := before.attributes["environment"].(map[string]any)
+	is, _ := s.attributes["environment"].(map[string]any)
+	c.Variables = differingKeys(was, is)
+	c.Attributes = differingKeys(old.effective(before), v.effective(s))
+	for _, u := range v.uploads {
+		if f.replaced[u.key] && slices.Contains(s.uploads, u.key) {
+			c.Files = append(c.Files, u.path)
+		}
+	}
+	if c.NewImage != "" || len(c.Variables)+len(c.Attributes)+len(c.Files) > 0 {
+		c.Action = project.Recreate
+	}
+	return c
+}
+
+func withDigest(image, pin string) string {
+	if _, digest, found := strings.Cut(pin, "@sha256:"); found {
+		return fmt.Sprintf("%s (%.12s)", image, digest)
+	}
+	return image + " (newest)"
+}
+
+// effective returns a service's attributes with the resources to which they refer, and without those that a
+// change describes separately.
+func (v *revision) effective(s *service) map[string]any {
+	attributes := maps.Clone(s.attributes)
+	delete(attributes, "image")
+	delete(attributes, "environment")
+	add := func(attribute string, resource any) { attributes[attribute] = []any{attributes[attribute], resource} }
+	for _, m := range s.Volumes {
+		resource := v.Volumes[m.Source]
+		add("volumes", fmt.Sprint(resource.Name, resource.Driver, resource.DriverOpts))
+	}
+	for _, key := range slices.Sorted(maps.Keys(s.Networks)) {
+		add("networks", v.Networks[key])
+	}
+	for _, ref := range s.Secrets {
+		add("secrets", v.Secrets[ref.Source])
+	}
+	for _, ref := range s.Configs {
+		add("configs", v.Configs[ref.Source])
+	}
+	return attributes
+}
+
+func differingKeys(a, b map[string]any) (differing []string) {
+	keys := slices.Concat(slices.Collect(maps.Keys(a)), slices.Collect(maps.Keys(b)))
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		first, inFirst := a[key]
+		if second, inSecond := b[key]; inFirst != inSecond || !reflect.DeepEqual(first, second) {
+			differing = append(differing, key)
+		}
+	}
+	return differing
+}
+
+// dataPlace is a mount with its service. The mount of a volume that binds a directory has that directory.
+type dataPlace struct {
+	service string
+	mount
+}
+
+func (p dataPlace) name() string { return cmp.Or(p.volume, p.path) }
+
+func (p dataPlace) String() string {
+	what, remedy := "the volume "+p.volume, "mount a volume that has `name: "+p.volume+"`"
+	if p.volume == "" {
+		what, remedy = p.path, "mount that path again"
+		if relative, found := strings.CutPrefix(p.path, project.Root+"/project"); found {
+			remedy = "mount ." + relative + " again"
+		}
+	}
+	return fmt.Sprintf("no service uses %s any longer, in which the service %s kept %s; the data stays in the guest, and to keep using it, %s",
+		what, p.service, p.target, remedy)
+}
+
+func (v *revision) places() (places []dataPlace) {
+	for _, s := range v.services {
+		for _, m := range s.mounts {
+			for _, declared := range v.Volumes {
+				if declared.Name == m.volume && slices.Contains(strings.Split(declared.DriverOpts["o"], ","), "bind") {
+					m.volume, m.path = "", declared.DriverOpts["device"]
+				}
+			}
+			places = append(places, dataPlace{s.name, m})
+		}
+	}
+	return places
+}
+
+// abandoned returns the places to which a service of the old revision could write, and which the new one does not mount.
+func abandoned(old, v *revision) (places []dataPlace) {
+	for _, place := range old.places() {
+		covers := func(other dataPlace) bool {
+			return other.name() == place.name() || other.writable && other.path != "" && project.Within(place.path, other.path) && place.path != ""
+		}
+		if place.writable && !slices.ContainsFunc(v.places(), covers) && !slices.ContainsFunc(places, covers) {
+			places = append(places, place)
+		}
+	}
+	return places
+}

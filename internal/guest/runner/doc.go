@@ -1,0 +1,20 @@
+// Package runner reconciles a Compose project in its guest with the project's Secret.
+//
+// Each new Secret, each deploy and each start of Docker begins an attempt, which has three phases:
+//
+//  1. Staging unpacks the revision, validates it, and fetches its images. Nothing that runs changes.
+//  2. Switching replaces the uploads, removes what Compose would leave alone, and lets Compose create the containers.
+//  3. Starting starts the containers in the order of their dependencies, and waits until they work.
+//
+// The decisions are functions without I/O: [nextAttempt], [planSwitch], [planStart] and [describe]. Every phase
+// can be repeated, so a runner that has crashed continues with the phase in its status.
+//
+// The state below project.Root is part of the backups. The script that ran projects before this package also
+// understands it, because a new guest runs that script if the Secret still has it:
+//
+//	.state/REVISION/       the contents of an archive, with its pins, lock.yaml, backup and migrations.json
+//	.state/active          a link to the revision that was started last
+//	.state/good, previous  links to the last two revisions that have worked
+//	.state/mounts/KEY      the record of an upload
+//	.state/runner/         saved images, and the last answers of the registries
+package runner

@@ -1,0 +1,103 @@
+package runner
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+)
+
+// migrationsFile is in the directory of a revision, so a backup has the migrations that match its data.
+const migrationsFile = "migrations.json"
+
+// migrations has the state of each migration that has been started since its revision was activated.
+type migrations map[string]migration
+
+type migration struct {
+	State    migrationState `json:"state"`
+	ExitCode int            `json:"exitCode,omitempty"`
+	// Container and Before are the container that was started, and the time of its start before this one.
+	Container string    `json:"container,omitempty"`
+	Before    time.Time `json:"before,omitzero"`
+}
+
+type migrationState string
+
+const (
+	// migrationStarted is stored before the start, so that no crash can repeat the migration.
+	migrationStarted   migrationState = "Started"
+	migrationSucceeded migrationState = "Succeeded"
+	migrationFailed    migrationState = "Failed"
+	// migrationInterrupted means that the result is unknown, as after a restart of the guest.
+	migrationInterrupted migrationState = "Interrupted"
+	// migrationEndless has run so long that it is probably a worker. It starts again after an outage.
+	migrationEndless migrationState = "Endless"
+)
+
+// endlessAfter is how long a deploy waits for a migration on which nothing depends.
+const endlessAfter = time.Minute
+
+func (m migration) concluded() bool {
+	return m.State == migrationSucceeded || m.State == migrationFailed || m.State == migrationInterrupted
+}
+
+// migrationsOf returns nil for a revision that the script has activated.
+func migrationsOf(v *revision) (migrations, error) {
+	return readJSON[migrations](v.file(migrationsFile))
+}
+
+// updateMigrations returns the records after an observation. If Docker or the project has been down since the last
+// one, an exit code says nothing, because the outage may have caused the exit.
+func updateMigrations(v *revision, stored migrations, all []docker.Container, afterOutage bool, now time.Time) migrations {
+	updated := migrations{}
+	maps.Copy(updated, stored)
+	for _, s := range v.services {
+		containers, m := containersOf(s, all), stored[s.name]
+		if !s.migration || m.concluded() {
+			continue
+		}
+		running := slices.IndexFunc(containers, func(c docker.Container) bool { return !c.Idle() })
+		own := slices.IndexFunc(containers, func(c docker.Container) bool { return c.ID == m.Container })
+		switch {
+		case running >= 0:
+			if m.State == "" || own < 0 {
+				m = migration{State: migrationStarted, Container: containers[running].ID}
+			}
+			if !s.awaited && now.Sub(containers[running].State.StartedAt) >= endlessAfter {
+				m.State = migrationEndless
+			}
+		case stored == nil && len(containers) > 0 && containers[0].State.Status == docker.Exited:
+			m = concludeMigration(containers)
+		case m.State == "":
+		case m.State == migrationEndless && (afterOutage || own < 0):
+			m.Container = ""
+		case afterOutage || own < 0:
+			m = migration{State: migrationInterrupted}
+		case containers[own].State.StartedAt.Equal(m.Before): // The start has failed, so nothing has run.
+			m = migration{}
+		default:
+			m = concludeMigration(containers)
+		}
+		if updated[s.name] = m; m.State == "" {
+			delete(updated, s.name)
+		}
+	}
+	return updated
+}
+
+func concludeMigration(containers []docker.Container) migration {
+	for i := range containers {
+		switch state := containers[i].State; {
+		case state.Status != docker.Exited:
+			return migration{State: migrationInterrupted}
+		case state.ExitCode != 0:
+			return migration{State: migrationFailed, ExitCode: state.ExitCode}
+		}
+	}
+	return migration{State: migrationSucceeded}
+}
+
+func containersOf(s *service, all []docker.Container) []docker.Container {
+	return slices.DeleteFunc(slices.Clone(all), func(c docker.Container) bool { return c.OneOff() || c.Service() != s.name })
+}

@@ -1,0 +1,356 @@
+package runner
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+var errCrash = errors.New("the runner has crashed")
+
+// guestModel is a guest with a runner, real files, a fake Docker and a fake clock. It checks the rules that must hold
+// at every moment.
+type guestModel struct {
+	*Runner
+	t   *testing.T
+	d   *fakeDocker
+	now time.Time
+	// stops has the events that the runner has not received.
+	stops []docker.Event
+	// tags has the digest of each tag in the registry, and dropped the digests that it no longer supplies.
+	tags         map[string]string
+	dropped      map[string]bool
+	registryDown bool
+	// crashAfter is the number of steps before the runner crashes, or 0.
+	crashAfter int
+	crashed    bool
+	// history has a line for each start and stop.
+	history []string
+	// runs counts the starts of each migration since the last deploy.
+	runs map[string]int
+	// onStop runs when a container receives its signal.
+	onStop func(*fakeContainer)
+}
+
+func newGuest(t *testing.T) *guestModel {
+	g := &guestModel{t: t, now: time.Unix(1e9, 0), dropped: map[string]bool{}, runs: map[string]int{}, tags: map[string]string{}}
+	for _, tag := range []string{"app:1", "app:2", "app:3", "app:4", "db:1"} {
+		g.push(tag)
+	}
+	g.replaceGuest()
+	return g
+}
+
+// memoryDir avoids the disk, because the runner syncs after every step.
+func memoryDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "runner-") //nolint:usetesting // as above
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	return dir
+}
+
+// replaceGuest starts a new guest with the data and the Secret of the last one.
+func (g *guestModel) replaceGuest() {
+	next := &Runner{files: files{root: memoryDir(g.t), beforeWrite: g.step}, resolve: g.resolve}
+	next.fenced, next.now = func() bool { return false }, func() time.Time { return g.now }
+	next.takeOver = func(context.Context) error { return nil }
+	d := &fakeDocker{g: g, session: 1, images: map[string]docker.Image{}}
+	if g.Runner != nil {
+		d.volumes, d.serial = g.d.volumes, g.d.serial
+		for _, dir := range []string{"/srv", "/run/secrets", "/volumes"} {
+			require.NoError(g.t, os.MkdirAll(g.path(dir), 0o700))
+			require.NoError(g.t, os.MkdirAll(filepath.Dir(next.path(dir)), 0o700))
+			require.NoError(g.t, os.Rename(g.path(dir), next.path(dir)))
+		}
+	}
+	g.Runner, g.d, next.docker, g.stops = next, d, d, nil
+}
+
+func (g *guestModel) step() error {
+	if g.crashAfter--; g.crashAfter == 0 {
+		g.crashed = true
+	}
+	if g.crashed {
+		return errCrash
+	}
+	return nil
+}
+
+func (g *guestModel) push(tag string) {
+	g.tags[tag] = "sha256:" + project.Digest([]byte(tag+g.tags[tag]))
+}
+
+func (g *guestModel) resolve(_ context.Context, name string, _ docker.Auth) (string, error) {
+	_, digest, pinned := strings.Cut(name, "@")
+	if !pinned {
+		digest = g.tags[name]
+	}
+	switch {
+	case g.registryDown:
+		return "", errors.New("connection refused")
+	case digest == "" || g.dropped[digest]:
+		return "", errVanished
+	}
+	return digest, nil
+}
+
+func (g *guestModel) noteStart(c *fakeContainer) {
+	g.history = append(g.history, "start "+c.Service())
+	if c.service.migration && c.command() != "" {
+		if g.runs[c.Service()]++; g.runs[c.Service()] > 1 {
+			g.t.Errorf("the migration %s has run twice without a deploy", c.Service())
+		}
+	}
+	stopped, _ := readJSON[[]string](g.local(stoppedFile))
+	for name, d := range c.service.DependsOn {
+		other := g.container(name)
+		if d.Condition == whenHealthy && d.Required && !slices.Contains(stopped, name) && (other.Idle() || other.State.Health.Status != docker.Healthy) {
+			g.t.Errorf("%s has started before %s was healthy", c.Service(), name)
+		}
+		if d.Condition == whenCompleted && (!other.Idle() || other.State.ExitCode != 0) {
+			g.t.Errorf("%s has started before %s had succeeded", c.Service(), name)
+		}
+	}
+}
+
+func (g *guestModel) noteStop(c *fakeContainer) {
+	if g.history = append(g.history, "stop "+c.Service()); g.onStop != nil {
+		g.onStop(c)
+	}
+}
+
+func (g *guestModel) container(service string) *fakeContainer {
+	i := slices.IndexFunc(g.d.containers, func(c *fakeContainer) bool { return c.Service() == service })
+	require.GreaterOrEqual(g.t, i, 0, "the service %s has no container", service)
+	return g.d.containers[i]
+}
+
+// tick lets a second pass, and reconciles. The command "exit CODE SECONDS" ends by itself, and a health check passes
+// after two seconds unless the command is "sick".
+func (g *guestModel) tick() {
+	g.now = g.now.Add(time.Second)
+	for _, c := range g.d.containers {
+		var code, seconds int
+		age := g.now.Sub(c.State.StartedAt)
+		if n, _ := fmt.Sscanf(c.command(), "exit %d %d", &code, &seconds); n == 2 && !c.Idle() && age >= time.Duration(seconds)*time.Second {
+			c.State.Status, c.State.ExitCode = docker.Exited, code
+		}
+		if c.State.Health.Status == docker.Starting && age >= 2*time.Second {
+			if c.State.Health.Status = docker.Healthy; c.command() == "sick" {
+				c.State.Health.Status = docker.Unhealthy
+			}
+		}
+	}
+	stops := g.stops
+	g.stops = nil
+	if _, err := g.reconcile(g.t.Context(), stops); !g.crashed {
+		require.NoError(g.t, err)
+	}
+	g.crashed = false
+}
+
+func (g *guestModel) pass(seconds int) {
+	for range seconds {
+		g.tick()
+	}
+}
+
+// settle reconciles until an attempt has ended.
+func (g *guestModel) settle() *attempt {
+	g.t.Helper()
+	for range 300 {
+		g.tick()
+		secret, _ := g.readSecret()
+		a, err := g.status()
+		require.NoError(g.t, err)
+		if a.Phase == phaseDone && a.Secret == secret.ID() && a.Session == fmt.Sprint(g.d.session) && !slices.ContainsFunc(g.requests(), func(q request) bool { return q.Secret == a.Secret }) {
+			return a
+		}
+	}
+	require.FailNow(g.t, "the attempt does not end", text(g.run("log")))
+	return nil
+}
+
+// deliver gives the guest a Secret, as kubectl apply does.
+func (g *guestModel) deliver(secret project.Secret) {
+	if old, _ := g.readSecret(); old.ID().Revision != secret.ID().Revision {
+		clear(g.runs)
+	}
+	g.put(g.secrets(project.KeyArchive), string(secret.Archive))
+	g.put(g.secrets(project.KeyRegistry), string(secret.Credentials))
+}
+
+func (g *guestModel) put(path, content string) {
+	require.NoError(g.t, os.MkdirAll(filepath.Dir(path), 0o700))
+	require.NoError(g.t, os.WriteFile(path+".new", []byte(content), 0o600))
+	require.NoError(g.t, os.Rename(path+".new", path))
+}
+
+// beginDeploy does what the plugin does, except for the wait.
+func (g *guestModel) beginDeploy(secret project.Secret) (*project.Plan, error) {
+	defer func() { g.crashed = false }()
+	plan, err := g.stage(g.t.Context(), secret, io.Discard)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := (&session{Runner: g.Runner}).expect(g.t.Context(), &project.Request{SecretID: secret.ID(), Backup: "backup"}); err != nil {
+		return nil, err
+	}
+	clear(g.runs)
+	g.deliver(secret)
+	return plan, nil
+}
+
+func (g *guestModel) deploy(p spec, want project.Outcome) *project.Plan {
+	g.t.Helper()
+	plan, err := g.beginDeploy(p.secret())
+	require.NoError(g.t, err)
+	a := g.settle()
+	require.Equal(g.t, want, a.Outcome, a.Message)
+	return plan
+}
+
+// check runs the check as if the service's process were alive.
+func (g *guestModel) check() ([]string, error) {
+	unlock, err := g.tryLock(serviceLock, unix.LOCK_EX)
+	require.NoError(g.t, err)
+	defer unlock()
+	return g.Check(g.t.Context(), "")
+}
+
+// restartDocker stops the daemon for a while. It then starts what its policies say, in no order.
+func (g *guestModel) restartDocker(whileDown func()) {
+	session := g.d.session
+	for _, c := range g.d.containers {
+		g.d.end(c)
+	}
+	g.d.session = 0
+	whileDown()
+	g.d.session = session + 1
+	for _, c := range g.d.containers {
+		if policy := c.HostConfig.RestartPolicy.Name; c.State.Status == docker.Exited && (policy == "always" || policy == "unless-stopped" && !c.stopped) {
+			g.history = append(g.history, "Docker starts "+c.Service())
+			g.d.run(c)
+		}
+	}
+}
+
+func (g *guestModel) stopUnit() {
+	g.crashAfter = 0
+	require.NoError(g.t, g.Stop(g.t.Context()))
+}
+
+func (g *guestModel) losePower() {
+	g.restartDocker(func() { require.NoError(g.t, os.RemoveAll(g.run())) })
+	g.stops = nil
+}
+
+func (g *guestModel) reboot() {
+	g.stopUnit()
+	g.losePower()
+}
+
+func (g *guestModel) move() {
+	g.crashAfter = 0
+	_ = g.ProtectImages(g.t.Context()) // The error is only a warning.
+	g.stopUnit()
+	g.replaceGuest()
+}
+
+func (g *guestModel) stopByHand(service string) {
+	g.now = g.now.Add(time.Millisecond)
+	c := g.container(service)
+	g.d.end(c)
+	c.stopped = true
+}
+
+// spec is a project. Its file is YAML as the plugin resolves it, and its files are uploads below "project".
+type spec struct {
+	file, pull string
+	files      map[string]string
+	owner      int
+}
+
+func writeTar(to io.Writer, files map[string]string, owner int) {
+	archive := tar.NewWriter(to)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		h := &tar.Header{Name: name, Mode: 0o755, Size: int64(len(files[name])), Uid: owner}
+		if strings.HasSuffix(name, "/") {
+			h.Typeflag = tar.TypeDir
+		}
+		_ = archive.WriteHeader(h) // A buffer accepts every write.
+		_, _ = archive.Write([]byte(files[name]))
+	}
+	_ = archive.Close()
+}
+
+// secret packs the project. A service with an exit command or restart: "no" is a one-shot.
+func (p spec) secret() project.Secret {
+	model := map[string]any{"networks": map[string]any{"default": map[string]any{"name": "default"}}}
+	if err := yaml.Unmarshal([]byte(p.file), &model); err != nil {
+		panic(err)
+	}
+	file, _ := json.Marshal(model)
+	all := map[string]string{"compose.json": string(file), "name": "test", "pull": p.pull}
+	if len(p.files) > 0 {
+		all["mounts"], all["files/project/site/"] = fmt.Sprintln("key", project.Digest(fmt.Append(nil, p.files, p.owner)), "project/site"), ""
+	}
+	for name, content := range p.files {
+		all["files/project/site/"+name] = content
+	}
+	services := model["services"].(map[string]any)
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		s, kind := services[name].(map[string]any), "server"
+		if s["restart"] == "no" || strings.HasPrefix(fmt.Sprint(s["command"]), "exit") {
+			kind = "one-shot"
+		}
+		repository, _, _ := strings.Cut(s["image"].(string), ":")
+		all["services"] += fmt.Sprintln(name, kind, 1, s["image"], repository, "")
+		if all["targets-"+name] = ""; strings.Contains(fmt.Sprint(s["volumes"]), "project/site") {
+			all["uploads-"+name] = "key\n"
+		}
+	}
+	var archive bytes.Buffer
+	zipped, _ := gzip.NewWriterLevel(&archive, gzip.BestSpeed)
+	writeTar(zipped, all, p.owner)
+	_ = zipped.Close()
+	return project.Secret{Archive: archive.Bytes(), Credentials: []byte("{}")}
+}
+
+// application has a database, a migration with the given command, and a server that writes to its upload.
+func application(image, migrate, page string) spec {
+	return spec{files: map[string]string{"index": page, "about": "text"}, file: fmt.Sprintf(`services:
+  db: {image: "db:1", restart: always, healthcheck: {}}
+  migrate: {image: %[1]q, command: %[2]q, depends_on: {db: {condition: service_healthy, required: true}}}
+  web:
+    image: %[1]q
+    restart: always
+    volumes: [{type: bind, source: /srv/compose/project/site, target: /site}]
+    depends_on: {migrate: {condition: service_completed_successfully, required: true}}
+  cron: {image: %[1]q}`, image, migrate)}
+}
+
+func services(text string) spec { return spec{file: "services: {" + text + "}"} }
+
+func (g *guestModel) site(name string) string { return g.path(project.Root, "project/site", name) }

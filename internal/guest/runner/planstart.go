@@ -1,0 +1,119 @@
+package runner
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+const (
+	// patience is how long after the last start a service may be failing.
+	patience = time.Minute
+	// watchTime is how long a container without a health check must run before it counts as working.
+	watchTime = 5 * time.Second
+)
+
+// startPlan is the next step of an attempt whose containers exist.
+type startPlan struct {
+	// start lists the containers whose dependencies are ready.
+	start []docker.Container
+	// outcome is empty while the attempt continues. The problems explain a failure or a wait.
+	outcome  project.Outcome
+	problems []finding
+	// recheckAfter is when the plan can change without an event.
+	recheckAfter time.Duration
+}
+
+// planStart decides which containers to start, and whether the attempt has ended.
+func planStart(w *world, a *attempt) (p startPlan) {
+	p.recheckAfter = time.Second
+	var waiting, watched bool
+	worst := works
+	for _, s := range w.services {
+		switch due := w.due(s, a); {
+		case len(due) > 0 && w.dependenciesReady(s, a):
+			p.start = append(p.start, due...)
+		case len(due) > 0:
+			waiting = true
+		default:
+			if f := w.judge(s); f.severity != works && (a.Deploy || !slices.Contains(w.stopped, s.name)) {
+				p.problems, worst = append(p.problems, f), max(worst, f.severity)
+			}
+		}
+		for _, c := range containersOf(s, w.containers) {
+			left := watchTime - w.now.Sub(c.State.StartedAt)
+			if c.State.Status == docker.Running && c.State.Health.Status == "" && left > 0 && left <= watchTime {
+				watched, p.recheckAfter = true, min(p.recheckAfter, left)
+			}
+		}
+	}
+	// One failure must not keep the services down that only wait for a healthy dependency.
+	stillStarting := waiting && slices.ContainsFunc(p.problems, func(f finding) bool { return f.severity == starting })
+	switch {
+	case len(p.start) > 0 || stillStarting:
+	case worst == failed || worst == failing && w.now.Sub(a.ProgressAt) >= patience:
+		p.outcome = project.Failed
+	case worst == works && waiting:
+		p.outcome, p.problems = project.Failed, w.withoutHealthCheck()
+	case worst == works && !watched:
+		p.outcome = project.Succeeded
+	}
+	return p
+}
+
+// due returns the containers of a service that the attempt still has to start.
+func (w *world) due(s *service, a *attempt) []docker.Container {
+	if m := w.migrations[s.name]; m.concluded() || m.Container != "" || slices.Contains(w.stopped, s.name) {
+		return nil
+	}
+	return slices.DeleteFunc(containersOf(s, w.containers), func(c docker.Container) bool {
+		succeeded := s.oneShot && !s.migration && c.State.Status == docker.Exited && c.State.ExitCode == 0
+		return !c.Idle() || slices.Contains(a.Started, c.ID) || a.Retry && succeeded
+	})
+}
+
+func (w *world) dependenciesReady(s *service, a *attempt) bool {
+	for name, d := range s.DependsOn {
+		other := w.service(name)
+		if other == nil || other.replicas == 0 || slices.Contains(w.stopped, name) && d.Condition != whenCompleted {
+			continue
+		}
+		if len(w.due(other, a)) > 0 {
+			return false
+		}
+		if !w.meets(other, d.Condition) && (d.Required || w.judge(other).severity == starting) {
+			return false
+		}
+	}
+	return true
+}
+
+// meets reports whether a service that has been started meets a condition of depends_on.
+func (w *world) meets(s *service, condition string) bool {
+	switch condition {
+	case whenCompleted:
+		return w.migrations[s.name].State == migrationSucceeded
+	case whenHealthy:
+		containers := containersOf(s, w.containers)
+		return len(containers) > 0 && !slices.ContainsFunc(containers, func(c docker.Container) bool {
+			return c.State.Status != docker.Running || c.State.Health.Status != docker.Healthy
+		})
+	}
+	return true
+}
+
+// withoutHealthCheck returns the working services for which others would wait for ever.
+func (w *world) withoutHealthCheck() (list []finding) {
+	for _, s := range w.services {
+		for _, name := range slices.Sorted(maps.Keys(s.DependsOn)) {
+			if other := w.service(name); other != nil && !w.meets(other, s.DependsOn[name].Condition) {
+				list = append(list, finding{name, failed, "does not meet the condition " + s.DependsOn[name].Condition + " of " + s.name +
+					"; it must run, and service_healthy requires a healthcheck"})
+			}
+		}
+	}
+	return list
+}

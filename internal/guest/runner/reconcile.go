@@ -1,0 +1,271 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// These are the delays before the runner looks again for a Secret that has not arrived, and for a stopped Docker.
+const secretInterval, dockerInterval = 200 * time.Millisecond, time.Second
+
+// reconcile does what is possible without waiting, and returns when to call it again if nothing happens. The
+// events are the stops of containers since the last call.
+func (r *Runner) reconcile(ctx context.Context, stops []docker.Event) (time.Duration, error) {
+	secret, err := r.readSecret()
+	if errors.Is(err, fs.ErrNotExist) {
+		return secretInterval, nil
+	} else if err != nil {
+		return 0, err
+	}
+	a, err := r.status()
+	if err != nil {
+		return 0, err
+	}
+	session, err := r.docker.Session(ctx)
+	if a.DockerDown = err != nil && ctx.Err() == nil; err != nil {
+		return dockerInterval, r.saveStatus(a)
+	}
+	if session == a.Session && (a.Phase == phaseStarting || a.Phase == phaseDone) {
+		if _, err := r.record(ctx, a, stops, false); err != nil {
+			return 0, err
+		}
+	}
+	if next := nextAttempt(a, secret.ID(), session, r.requests(), r.now()); next != nil {
+		if err := r.begin(ctx, next); err != nil {
+			return 0, err
+		}
+		a = next
+	}
+	for _, id := range a.Requests {
+		if err := r.remove(r.run("requests", id)); err != nil {
+			return 0, err
+		}
+	}
+	return r.advance(ctx, a, secret)
+}
+
+// begin updates the records for a new attempt, and then stores it.
+func (r *Runner) begin(ctx context.Context, a *attempt) error {
+	w, err := r.record(ctx, a, nil, a.AfterOutage)
+	if err != nil {
+		return err
+	}
+	if a.Repeat && w.id == a.Secret.Revision {
+		maps.DeleteFunc(w.migrations, func(_ string, m migration) bool { return m.concluded() && m.State != migrationSucceeded })
+		if err := r.writeJSON(w.file(migrationsFile), w.migrations); err != nil {
+			return err
+		}
+	}
+	if err := r.write(r.run("log"), nil); err != nil {
+		return err
+	}
+	return r.saveStatus(a)
+}
+
+// advance runs the phases of an attempt. An error that is not the project's fault leaves the phase to be repeated.
+func (r *Runner) advance(ctx context.Context, a *attempt, secret project.Secret) (wait time.Duration, _ error) {
+	log, err := os.OpenFile(r.run("log"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	defer log.Close() //nolint:errcheck // the file is in memory
+	for wait == 0 && a.Phase != phaseDone {
+		switch a.Phase {
+		case phaseStaging:
+			err = r.stagingPhase(ctx, a, secret, log)
+		case phaseSwitching:
+			err = r.switchingPhase(ctx, a, log)
+		default:
+			wait, err = r.startingPhase(ctx, a, log)
+		}
+		if err != nil {
+			if _, down := r.docker.Session(ctx); down != nil || ctx.Err() != nil {
+				return 0, err
+			}
+			r.conclude(a, project.Failed, err.Error())
+		}
+		if err := r.saveStatus(a); err != nil {
+			return 0, err
+		}
+	}
+	if a.Phase != phaseDone {
+		return wait, nil
+	}
+	if err := r.saveStatus(a); err != nil {
+		return 0, err
+	}
+	wait = r.maintain(ctx)
+	if a.Outcome != project.Succeeded {
+		wait = min(wait, a.RetryAt.Sub(r.now()))
+	}
+	return wait, nil
+}
+
+func (r *Runner) conclude(a *attempt, outcome project.Outcome, message string) {
+	if a.Refusal != "" {
+		outcome, message = project.Refused, a.Refusal
+	}
+	a.Phase, a.Outcome, a.Message = phaseDone, outcome, message
+	a.RetryDelay = min(max(2*a.RetryDelay, minRetryDelay), maxRetryDelay)
+	a.RetryAt = r.now().Add(a.RetryDelay)
+}
+
+func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Secret, log io.Writer) error {
+	plan, err := r.stage(ctx, secret, log)
+	if err == nil {
+		if !a.Deploy { // A deploy has shown them with its plan.
+			warn(log, plan.LeftBehind)
+		}
+		a.Phase, a.Revision = phaseSwitching, a.Secret.Revision
+		return nil
+	}
+	if ctx.Err() != nil {
+		return err
+	}
+	a.Refusal = err.Error()
+	last := r.revisionOf(active)
+	if !a.AfterOutage || last == "" || last == a.Secret.Revision {
+		return err
+	}
+	fmt.Fprintln(log, "Starting the project that ran before")
+	if secret.Archive, err = os.ReadFile(r.state(last, project.KeyArchive)); err != nil {
+		return err
+	}
+	if _, err := r.stage(ctx, secret, log); err != nil {
+		return err
+	}
+	a.Phase, a.Revision = phaseSwitching, last
+	return nil
+}
+
+func warn(log io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(log, "Warning:", warning)
+	}
+}
+
+func (r *Runner) switchingPhase(ctx context.Context, a *attempt, log io.Writer) (err error) {
+	if a.Deploy || a.Revision != r.revisionOf(active) {
+		if err := r.remove(r.local(stoppedFile)); err != nil {
+			return err
+		}
+	}
+	if a.Warnings, err = r.switchTo(ctx, a.Revision, log); err != nil {
+		return err
+	}
+	warn(log, a.Warnings)
+	a.Phase, a.CreatedAt, a.ProgressAt = phaseStarting, r.now(), r.now()
+	return nil
+}
+
+// startingPhase returns 0 if it can continue at once.
+func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (time.Duration, error) {
+	w, err := r.record(ctx, a, nil, false)
+	if err != nil {
+		return 0, err
+	}
+	plan := planStart(w, a)
+	switch {
+	case len(plan.start) > 0:
+		return 0, r.start(ctx, w, a, plan.start, log)
+	case plan.outcome == project.Failed:
+		r.showLogs(ctx, w.revision, plan.problems, log)
+		return 0, errors.New(join(plan.problems))
+	case plan.outcome == project.Succeeded:
+		warn(log, w.endless())
+		if err := r.markGood(w); err != nil {
+			return 0, err
+		}
+		if err := r.cleanUp(ctx); err != nil {
+			fmt.Fprintln(log, "Warning: old revisions or images remain:", err)
+		}
+		r.conclude(a, project.Succeeded, "")
+		return 0, nil
+	}
+	for _, problem := range plan.problems {
+		if !slices.Contains(a.Shown, problem.String()) {
+			a.Shown = append(a.Shown, problem.String())
+			fmt.Fprintln(log, "Waiting:", problem)
+		}
+	}
+	return plan.recheckAfter, nil
+}
+
+func join(problems []finding) string {
+	sentences := make([]string, len(problems))
+	for i, problem := range problems {
+		sentences[i] = problem.String()
+	}
+	return strings.Join(sentences, ", and ")
+}
+
+func (r *Runner) start(ctx context.Context, w *world, a *attempt, containers []docker.Container, log io.Writer) error {
+	ctx = context.WithoutCancel(ctx) // Docker would complete the start anyway.
+	for i := range containers {
+		c := &containers[i]
+		if m := w.migrations[c.Service()]; w.service(c.Service()).migration && m.Container == "" {
+			if m.State != migrationEndless {
+				m.State = migrationStarted
+			}
+			m.Container, m.Before = c.ID, c.State.StartedAt
+			w.migrations[c.Service()] = m
+			if err := r.writeJSON(w.file(migrationsFile), w.migrations); err != nil {
+				return err
+			}
+		}
+		fmt.Fprintln(log, "Starting", c.Service())
+		if err := r.docker.Start(ctx, c.ID); err != nil {
+			return fmt.Errorf("the service %s cannot start: %w", c.Service(), err)
+		}
+		a.Started, a.ProgressAt = append(a.Started, c.ID), r.now()
+	}
+	return nil
+}
+
+var colors = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]")
+
+// showLogs adds the last lines of the services that do not work to the log.
+func (r *Runner) showLogs(ctx context.Context, v *revision, problems []finding, log io.Writer) {
+	const maxBytes = 16 << 10
+	for _, problem := range problems {
+		var output bytes.Buffer
+		_ = r.docker.Compose(ctx, &output, v.composeArgs("logs", "--no-color", "--tail", "20", "--", problem.service)...) // The output says why.
+		lines := colors.ReplaceAllString(output.String(), "")
+		fmt.Fprint(log, lines[max(len(lines)-maxBytes, 0):])
+	}
+}
+
+// markGood makes a working revision the target of later rollbacks.
+func (r *Runner) markGood(w *world) error {
+	last, err := r.linked(good)
+	if err != nil || last.id == w.id {
+		return err
+	}
+	if last.id != "" {
+		was, err := last.identity()
+		if err != nil {
+			return err
+		}
+		is, err := w.identity()
+		if err == nil && was != is {
+			err = r.link(r.state(previous), last.id)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return r.link(r.state(good), w.id)
+}

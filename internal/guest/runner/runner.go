@@ -1,0 +1,85 @@
+package runner
+
+import (
+	"context"
+	"io"
+	"path/filepath"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/freeze"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// engine is [docker.Client].
+type engine interface {
+	Session(ctx context.Context) (string, error)
+	Events(ctx context.Context, handle func(docker.Event)) error
+	Compose(ctx context.Context, output io.Writer, args ...string) error
+
+	Containers(ctx context.Context, project string) ([]docker.Container, error)
+	Start(ctx context.Context, id string) error
+	Stop(ctx context.Context, id string) error
+	Update(ctx context.Context, id string, u docker.Update) error
+	Remove(ctx context.Context, id string) error
+	Volumes(ctx context.Context) ([]docker.Volume, error)
+	RemoveVolume(ctx context.Context, name string) error
+	Networks(ctx context.Context, project string) ([]docker.Network, error)
+	RemoveNetwork(ctx context.Context, name string) error
+
+	Images(ctx context.Context) ([]docker.Image, error)
+	Image(ctx context.Context, name string) (docker.Image, error)
+	Pull(ctx context.Context, name, platform string, auth docker.Auth) (digest string, _ error)
+	Save(ctx context.Context, id string) (io.ReadCloser, error)
+	Load(ctx context.Context, archive io.Reader) error
+	RemoveImage(ctx context.Context, name string) error
+}
+
+// Runner runs the project of a guest.
+type Runner struct {
+	files
+	docker engine
+	// resolve asks a registry for the digest of an image. The error can match errVanished.
+	resolve func(ctx context.Context, image string, auth docker.Auth) (string, error)
+	fenced  func() bool
+	// takeOver makes sure that the project's unit runs this package.
+	takeOver func(ctx context.Context) error
+	now      func() time.Time
+	// surveyedAt is when this process has last asked the registries.
+	surveyedAt time.Time
+}
+
+// New returns the runner of this guest.
+func New() *Runner {
+	r := &Runner{
+		files: files{root: "/", beforeWrite: func() error { return nil }}, docker: docker.New(docker.IsActive),
+		resolve: resolveInRegistry, fenced: freeze.Fenced, now: time.Now,
+	}
+	r.takeOver = r.replaceScript
+	return r
+}
+
+// path returns where this process finds a path of the guest.
+func (f files) path(elements ...string) string {
+	return filepath.Join(f.root, filepath.Join(elements...))
+}
+
+// state returns a path in the state that backups contain.
+func (f files) state(elements ...string) string {
+	return f.path(project.Root, ".state", filepath.Join(elements...))
+}
+
+// local returns a path in the state that lasts as long as the guest.
+func (f files) local(elements ...string) string {
+	return f.path(filepath.Dir(project.Runner), filepath.Join(elements...))
+}
+
+// run returns a path in the state that lasts until the guest restarts.
+func (f files) run(elements ...string) string {
+	return f.path("/run/infra-compose", filepath.Join(elements...))
+}
+
+func (f files) secrets(elements ...string) string {
+	return f.path(guest.SecretsDir, filepath.Join(elements...))
+}

@@ -1,0 +1,149 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fsnotify/fsnotify"
+	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// ErrUpgraded means that the controller has installed another runner, which should replace this process.
+var ErrUpgraded = errors.New("the runner has been replaced")
+
+// errorDelay is the wait after a reconcile that has failed.
+const errorDelay = time.Second
+
+// inbox collects the reasons for the next reconcile.
+type inbox struct {
+	wake chan struct{}
+
+	mu    sync.Mutex
+	stops []docker.Event
+	// cancel ends the running reconcile, which has begun with secret.
+	cancel func()
+	secret project.SecretID
+}
+
+func (i *inbox) notify() {
+	select {
+	case i.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Serve reconciles the project until ctx ends, and then stops it. If it fails, the containers keep running.
+func (r *Runner) Serve(ctx context.Context, log io.Writer) error {
+	unlock, err := r.lock(ctx, serviceLock, unix.LOCK_EX)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	watcher, err := fsnotify.NewWatcher()
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(r.run("requests"), 0o700); err != nil {
+		return err
+	}
+	in := &inbox{wake: make(chan struct{}, 1), cancel: func() {}}
+	watching, stopWatching := context.WithCancel(ctx)
+	var watchers sync.WaitGroup
+	watchers.Go(func() { r.watchDocker(watching, in) })
+	watchers.Go(func() { r.watchFiles(watcher, in) })
+	defer func() {
+		stopWatching()
+		_ = watcher.Close() // The process ends.
+		watchers.Wait()
+	}()
+	self, _ := os.Stat(r.path(project.Runner))
+	for ctx.Err() == nil {
+		for _, dir := range []string{r.secrets(), r.run("requests"), r.local()} {
+			_ = watcher.Add(dir) // Without the Secret's directory, reconcile polls.
+		}
+		if now, err := os.Stat(r.path(project.Runner)); err == nil && !os.SameFile(self, now) {
+			return ErrUpgraded
+		}
+		select {
+		case <-time.After(r.reconcileOnce(ctx, in, log)):
+		case <-in.wake:
+		case <-ctx.Done():
+		}
+	}
+	return r.Stop(context.WithoutCancel(ctx))
+}
+
+func (r *Runner) reconcileOnce(ctx context.Context, in *inbox, log io.Writer) time.Duration {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	in.mu.Lock()
+	secret, _ := r.readSecret() // reconcile reports the error.
+	stops := in.stops
+	in.stops, in.cancel, in.secret = nil, cancel, secret.ID()
+	in.mu.Unlock()
+	wait, err := r.reconcile(ctx, stops)
+	if err == nil {
+		return wait
+	}
+	if ctx.Err() == nil {
+		fmt.Fprintln(log, "infra-compose:", err)
+	}
+	return errorDelay
+}
+
+func (r *Runner) watchDocker(ctx context.Context, in *inbox) {
+	for ctx.Err() == nil {
+		_ = r.docker.Events(ctx, func(e docker.Event) { // reconcile reports that Docker is down.
+			if e.Action == "stop" {
+				in.mu.Lock()
+				in.stops = append(in.stops, e)
+				in.mu.Unlock()
+			}
+			in.notify()
+		})
+		in.notify()
+		select {
+		case <-ctx.Done():
+		case <-time.After(dockerInterval):
+		}
+	}
+}
+
+// watchFiles ends a reconcile as soon as a new Secret or a request supersedes it.
+func (r *Runner) watchFiles(watcher *fsnotify.Watcher, in *inbox) {
+	for {
+		select {
+		case e, open := <-watcher.Events:
+			if !open {
+				return
+			}
+			if filepath.Dir(e.Name) == r.local() && e.Name != r.path(project.Runner) {
+				continue
+			}
+		case _, open := <-watcher.Errors: // Events were lost.
+			if !open {
+				return
+			}
+		}
+		in.mu.Lock()
+		secret, _ := r.readSecret()
+		a, _ := r.status()
+		id := secret.ID()
+		asks := func(q request) bool { return q.Secret == id && !slices.Contains(a.Requests, q.ID) }
+		if id != in.secret || slices.ContainsFunc(r.requests(), asks) {
+			in.cancel()
+		}
+		in.mu.Unlock()
+		in.notify()
+	}
+}

@@ -1,0 +1,104 @@
+package runner
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// session answers the requests of one plugin.
+type session struct {
+	*Runner
+	// expected is the ID of the request for an attempt that Expect has made.
+	expected string
+}
+
+// answerLog sends a log as answers to a request.
+type answerLog struct {
+	answers *json.Encoder
+	request string
+}
+
+func (l answerLog) Write(p []byte) (int, error) {
+	return len(p), l.answers.Encode(project.Answer{Request: l.request, Log: string(p)})
+}
+
+// Session speaks the protocol of package project until its input ends, which also cancels a running request.
+func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	requests, answers := make(chan project.Request), json.NewEncoder(out)
+	go func() { // It ends with the input, or with the process.
+		defer close(requests)
+		defer cancel()
+		for decoder := json.NewDecoder(in); ; {
+			var q project.Request
+			if decoder.Decode(&q) != nil {
+				return
+			}
+			requests <- q
+		}
+	}()
+	if err := answers.Encode(project.Answer{Version: new(project.Version)}); err != nil {
+		return err
+	}
+	s := &session{Runner: r}
+	for q := range requests {
+		result, err := s.handle(ctx, &q, answerLog{answers, q.ID})
+		if err != nil {
+			result = project.Result{Outcome: project.Refused, Message: err.Error()}
+		} else if result.Outcome == "" {
+			result.Outcome = project.Succeeded
+		}
+		if err := answers.Encode(project.Answer{Request: q.ID, Result: &result}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer) (result project.Result, err error) {
+	switch q.Operation {
+	case project.Check:
+		result.Warnings, err = s.Check(ctx, q.SecretID.Revision)
+	case project.Preview:
+		result.Plan, err = s.preview(ctx, q.Secret, log)
+	case project.Stage:
+		result.Plan, err = s.stage(ctx, q.Secret, log)
+	case project.Expect:
+		return s.expect(ctx, q)
+	case project.Await:
+		return s.await(ctx, q.SecretID, s.expected, log), nil
+	case project.Previous:
+		result.Backup, result.Archive, err = s.Previous()
+	default:
+		err = fmt.Errorf("the runner does not know the operation %q: upgrade the installation", q.Operation)
+	}
+	return result, err
+}
+
+func (s *session) expect(ctx context.Context, q *project.Request) (result project.Result, _ error) {
+	if s.fenced() {
+		return result, errFenced
+	}
+	if err := s.takeOver(ctx); err != nil {
+		return result, err
+	}
+	last, err := s.Mark(q.Backup)
+	if err != nil {
+		return result, err
+	}
+	result.CanRollBack = last != "" && last != q.SecretID.Revision
+	s.expected, err = s.request(q.SecretID)
+	return result, err
+}
+
+// request asks the service for an attempt, and returns the request's ID.
+func (f files) request(secret project.SecretID) (string, error) {
+	q := request{ID: rand.Text(), Secret: secret, Repeat: f.revisionOf(active) == secret.Revision}
+	return q.ID, f.writeJSON(f.run("requests", q.ID), q)
+}

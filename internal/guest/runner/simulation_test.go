@@ -1,0 +1,148 @@
+package runner
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+var seeds = flag.Int("seeds", 12, "number of random schedules")
+
+func TestUpdateSurvivesACrashAfterEachStep(t *testing.T) {
+	t.Parallel()
+	first, second := application("app:1", succeeds, "first"), application("app:2", succeeds, "second")
+	for steps := 1; ; steps++ {
+		g := newGuest(t)
+		g.deploy(first, project.Succeeded)
+		g.crashAfter = steps
+		if _, err := g.beginDeploy(second.secret()); err != nil {
+			g.requireGreen()
+			_, err = g.beginDeploy(second.secret())
+			require.NoError(t, err)
+		}
+		require.Equal(t, project.Succeeded, g.settle().Outcome, "step %d", steps)
+		require.Equal(t, 1, g.runs["migrate"], "step %d", steps)
+		require.NotContains(t, g.history, "stop db")
+		require.Equal(t, "second text", text(g.site("index"))+" "+text(g.site("about")))
+		require.Equal(t, first.secret().ID().Revision, g.revisionOf(previous))
+		if g.crashAfter > 0 {
+			return
+		}
+	}
+}
+
+// simulation adds the rules that hold between two actions to those that guestModel checks at every moment.
+type simulation struct {
+	*guestModel
+	random *rand.Rand
+	// written has the files that the service web has written into its upload.
+	written []string
+}
+
+func TestRulesHoldInRandomSchedules(t *testing.T) {
+	t.Parallel()
+	for seed := range *seeds {
+		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
+			s := &simulation{guestModel: newGuest(t), random: rand.New(rand.NewPCG(uint64(seed), 0))}
+			s.onStop = func(c *fakeContainer) {
+				if c.Service() == "web" && s.random.IntN(12) == 0 {
+					s.written = append(s.written, fmt.Sprint("photo-", len(s.written)))
+					s.put(s.site(s.written[len(s.written)-1]), "saved")
+				}
+			}
+			s.deploy(application("app:1", succeeds, "first"), project.Succeeded)
+			for range 30 {
+				if s.random.IntN(2) == 0 {
+					s.crashAfter = 1 + s.random.IntN(25)
+				}
+				s.act()
+				s.pass(s.random.IntN(12))
+				s.verify()
+			}
+			s.crashAfter, s.registryDown = 0, false
+			last := application("app:4", succeeds, "last")
+			last.pull = "last"
+			s.deploy(last, project.Succeeded)
+			s.requireGreen()
+			s.verify()
+		})
+	}
+}
+
+func pick[T any](s *simulation, values ...T) T { return values[s.random.IntN(len(values))] }
+
+func (s *simulation) act() {
+	p := application(pick(s, "app:1", "app:2", "app:3", "app:11"), pick(s, succeeds, succeeds, fails, "exit 0 20", "missing"), pick(s, "a", "b"))
+	p.pull = pick(s, "", "", "token")
+	action := pick(s, "deploy", "deploy", "deploy", "apply", "rollback", "reboot", "power", "docker", "move", "stop", "drop", "registry")
+	s.t.Log(action)
+	switch action {
+	case "deploy":
+		before := slices.Clone(s.history)
+		if _, err := s.beginDeploy(p.secret()); err != nil {
+			require.Equal(s.t, before, s.history, "a refused update has touched a container")
+		}
+	case "apply":
+		s.deliver(p.secret())
+	case "rollback":
+		_, archive, err := s.Previous()
+		if s.revisionOf(previous) != "" {
+			require.NoError(s.t, err)
+			_, _ = s.beginDeploy(project.Secret{Archive: archive}) // The registry may be down.
+		}
+	case "reboot":
+		s.reboot()
+	case "power":
+		s.losePower()
+	case "docker":
+		s.restartDocker(func() { s.pass(s.random.IntN(2)) })
+	case "move":
+		s.move()
+	case "stop":
+		if len(s.d.containers) > 0 {
+			s.stopByHand(pick(s, s.d.containers...).Service())
+		}
+	case "drop":
+		tag := pick(s, "app:1", "app:2", "db:1")
+		s.dropped[s.tags[tag]] = true
+		s.push(tag)
+	case "registry":
+		s.registryDown = !s.registryDown
+	}
+}
+
+func (s *simulation) verify() {
+	for _, name := range s.written {
+		aside, _ := filepath.Glob(s.path(project.Root, asideDir, "*/project/site", name))
+		require.True(s.t, exists(s.site(name)) || len(aside) > 0, "%s is lost", name)
+	}
+	for _, link := range []string{active, good, previous} {
+		_, err := s.linked(link)
+		require.NoError(s.t, err)
+	}
+	if _, err := s.check(); err != nil {
+		return
+	}
+	secret, err := s.readSecret()
+	require.NoError(s.t, err)
+	for _, name := range []string{"db", "web", "cron"} {
+		c := s.container(name)
+		require.Equal(s.t, docker.Running, c.State.Status, "the check passes without %s", name)
+		require.Equal(s.t, secret.ID().Revision, c.revision, "the check passes with an old %s", name)
+	}
+	require.Equal(s.t, succeeds[:6], s.container("migrate").command()[:6], "the check passes without a migration")
+	if len(s.written) == 0 {
+		wanted, err := os.ReadFile(s.state(active, "files/project/site/index"))
+		require.NoError(s.t, err)
+		require.Equal(s.t, string(wanted), text(s.site("index")))
+	}
+}

@@ -1,0 +1,320 @@
+package runner
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// stagedFile marks a revision that has not been activated since it was staged. It contains the time.
+const stagedFile = "staged"
+
+var errFenced = errors.New("the guest is fenced, because the project is moving or ending")
+
+// stage makes the revision of a Secret ready to run, and returns its plan. It changes nothing that runs.
+func (r *Runner) stage(ctx context.Context, secret project.Secret, log io.Writer) (*project.Plan, error) {
+	if r.fenced() {
+		return nil, errFenced
+	}
+	unlock, err := r.lock(ctx, imagesLock, unix.LOCK_SH)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	v, discard, err := r.open(ctx, secret.Archive, log)
+	if err != nil {
+		return nil, err
+	}
+	defer discard()
+	if err := r.fetchImages(ctx, v, secret.Credentials, log); err != nil {
+		return nil, err
+	}
+	plan, err := r.plan(ctx, v)
+	if err != nil || v.id == r.revisionOf(active) {
+		return plan, err
+	}
+	if r.fenced() {
+		return nil, errFenced
+	}
+	return plan, r.keep(v)
+}
+
+// preview returns the plan for a Secret without a pull, so it does not know the images of new references.
+func (r *Runner) preview(ctx context.Context, secret project.Secret, log io.Writer) (*project.Plan, error) {
+	unlock, err := r.lock(ctx, imagesLock, unix.LOCK_SH)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	v, discard, err := r.open(ctx, secret.Archive, log)
+	if err != nil {
+		return nil, err
+	}
+	defer discard()
+	return r.plan(ctx, v)
+}
+
+// open returns an archive's revision with the pins that it inherits. A new one is in a temporary directory.
+func (r *Runner) open(ctx context.Context, archive []byte, log io.Writer) (v *revision, discard func(), err error) {
+	id, discard := project.Digest(archive), func() {}
+	dir := r.state(id)
+	if !exists(dir) {
+		if dir, err = r.temporaryDir(); err != nil {
+			return nil, nil, err
+		}
+		discard = func() { _ = os.RemoveAll(dir) } // The cleanup removes what remains.
+		err = r.unpackValid(ctx, archive, dir, log)
+	}
+	if err == nil {
+		v, err = loadRevision(id, dir)
+	}
+	if err == nil {
+		err = r.inheritPins(v)
+	}
+	if err != nil {
+		discard()
+		return nil, nil, err
+	}
+	return v, discard, nil
+}
+
+func (r *Runner) unpackValid(ctx context.Context, archive []byte, dir string, log io.Writer) error {
+	if err := unpack(archive, dir); err != nil {
+		return err
+	}
+	if err := r.docker.Compose(ctx, log, "--file", dir+"/compose.json", "config", "--quiet"); err != nil {
+		return fmt.Errorf("the guest's Compose does not accept the project: %w", err)
+	}
+	return nil
+}
+
+// inheritPins gives each image the pin that it had before, unless the user has asked for new ones.
+func (r *Runner) inheritPins(v *revision) error {
+	if token := text(v.file("pull")); token != "" && token != text(r.state(active, "pull")) {
+		return nil
+	}
+	for _, link := range []string{active, good, previous} {
+		earlier, err := r.linked(link)
+		if err != nil {
+			return err
+		}
+		for _, s := range v.services {
+			if pin := earlier.pins[s.image]; pin != "" && v.pins[s.image] == "" {
+				v.pins[s.image] = pin
+			}
+		}
+	}
+	return nil
+}
+
+// keep stores the pins of a revision, and moves a new one into the data.
+func (r *Runner) keep(v *revision) error {
+	var pins []byte
+	for _, image := range slices.Sorted(maps.Keys(v.pins)) {
+		pins = fmt.Appendln(pins, image, v.pins[image])
+	}
+	if err := r.write(v.file("pins"), pins); err != nil {
+		return err
+	}
+	if err := r.writeJSON(v.file(stagedFile), r.now()); err != nil || v.dir == r.state(v.id) {
+		return err
+	}
+	if err := syncAll(v.dir); err != nil {
+		return err
+	}
+	if err := r.rename(v.dir, r.state(v.id)); !errors.Is(err, os.ErrExist) { // Another process may have been faster.
+		return err
+	}
+	return nil
+}
+
+// fetchImages pins each image, and makes it available.
+func (r *Runner) fetchImages(ctx context.Context, v *revision, credentials []byte, log io.Writer) error {
+	for _, s := range v.services {
+		pin := v.pins[s.image]
+		if pin != "" {
+			switch _, _, err := r.localImage(ctx, pin); {
+			case err == nil:
+				continue
+			case !errors.Is(err, docker.ErrNotFound):
+				return err
+			case exists(r.savedImageFile(pin)):
+				fmt.Fprintln(log, "Loading the saved image of", s.name)
+				if err := r.loadImage(ctx, pin); err != nil {
+					return fmt.Errorf("the saved image of the service %s cannot be loaded: %w; %s", s.name, err, pullAdvice)
+				}
+				continue
+			}
+		}
+		fmt.Fprintln(log, "Pulling the image of", s.name)
+		var err error
+		if v.pins[s.image], err = r.pull(ctx, s, pin, credentials); err != nil {
+			advice := "correct the image, or if the registry requires a password, use --registry-auth"
+			if pin != "" && pin != s.image {
+				advice = "if the registry requires a password, use --registry-auth; if it has dropped the pinned image, " + pullAdvice
+			}
+			return fmt.Errorf("the image of the service %s cannot be pulled: %w; %s", s.name, err, advice)
+		}
+	}
+	return nil
+}
+
+const pullAdvice = "deploy with --pull to use the image that the tag names now"
+
+// pull downloads a service's image, and returns its pin. The given pin may be empty.
+func (r *Runner) pull(ctx context.Context, s *service, pin string, credentials []byte) (string, error) {
+	if err := r.rememberRepository(s.repository); err != nil {
+		return "", err
+	}
+	if pin == "" && strings.Contains(s.image, "@") {
+		pin = s.image
+	}
+	auth := authFor(credentials, s.image)
+	if pin != "" {
+		_, err := r.docker.Pull(ctx, pin, s.platform, auth)
+		return pin, err
+	}
+	digest, err := r.docker.Pull(ctx, s.image, s.platform, auth)
+	if err != nil {
+		return "", err
+	}
+	image, err := r.docker.Image(ctx, s.image)
+	if err != nil {
+		return "", err
+	}
+	// An image can have several digests, of which the registry may have dropped the older ones.
+	i := slices.IndexFunc(image.RepoDigests, func(pin string) bool { return strings.HasPrefix(pin, s.repository+"@"+digest) })
+	if i < 0 {
+		return "", errors.New("it has no digest")
+	}
+	return image.RepoDigests[i], nil
+}
+
+// localImage returns a pinned image, and the name by which Docker knows it. A loaded image has only its ID.
+func (r *Runner) localImage(ctx context.Context, pin string) (name string, _ docker.Image, _ error) {
+	image, err := r.docker.Image(ctx, pin)
+	if !errors.Is(err, docker.ErrNotFound) || !exists(r.savedImageFile(pin)) {
+		return pin, image, err
+	}
+	saved, err := readJSON[savedImage](r.savedImageFile(pin))
+	if err != nil {
+		return "", image, err
+	}
+	image, err = r.docker.Image(ctx, saved.ID)
+	return saved.ID, image, err
+}
+
+// writeLock writes the lock of a revision whose uploads are in place. Its label makes Compose recreate a
+// container whose files were replaced. A change of its contents would recreate the containers of every project.
+func (r *Runner) writeLock(ctx context.Context, v *revision) error {
+	l := lock{Services: map[string]lockedService{}, Volumes: map[string]map[string]string{}}
+	for _, s := range v.services {
+		name, image, err := r.localImage(ctx, v.pins[s.image])
+		if err != nil {
+			return fmt.Errorf("the image of the service %s: %w", s.name, err)
+		}
+		var records []byte
+		for _, key := range s.uploads {
+			if record := text(r.state("mounts", key)); record != "" {
+				records = fmt.Appendln(records, record)
+			}
+		}
+		locked := lockedService{Image: name, Labels: map[string]string{"computer.socialweb.mounts": project.Digest(records)}, Volumes: []map[string]string{}}
+		for _, target := range v.imageVolumes(s, image.Config.Volumes) {
+			source := project.AnonymousVolume(s.name, target)
+			locked.Volumes = append(locked.Volumes, map[string]string{"type": "volume", "source": source, "target": strings.ReplaceAll(target, "$", "$$")})
+			l.Volumes[source] = map[string]string{"name": source}
+		}
+		l.Services[s.name] = locked
+	}
+	return r.writeJSON(v.file("lock.yaml"), l)
+}
+
+// addImageVolumes completes the mounts of a revision that has no lock yet. If an image has not been pulled, the
+// service is assumed to keep the volumes that it has.
+func (r *Runner) addImageVolumes(ctx context.Context, v, old *revision) error {
+	for _, s := range v.services {
+		var declared map[string]struct{}
+		if pin := v.pins[s.image]; pin != "" {
+			_, image, err := r.localImage(ctx, pin)
+			if err != nil && !errors.Is(err, docker.ErrNotFound) {
+				return err
+			}
+			declared = image.Config.Volumes
+		} else if before := old.service(s.name); before != nil {
+			declared = map[string]struct{}{}
+			for _, m := range before.mounts[len(old.declaredMounts(before)):] {
+				declared[m.target] = struct{}{}
+			}
+		}
+		for _, target := range v.imageVolumes(s, declared) {
+			s.addImageVolume(target)
+		}
+	}
+	return nil
+}
+
+// plan compares a revision with the active one.
+func (r *Runner) plan(ctx context.Context, v *revision) (*project.Plan, error) {
+	old, err := r.linked(active)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.addImageVolumes(ctx, v, old); err != nil {
+		return nil, err
+	}
+	f := facts{replaced: map[string]bool{}, hasData: map[string]bool{}}
+	if f.volumes, err = r.docker.Volumes(ctx); err != nil {
+		return nil, err
+	}
+	for _, u := range v.uploads {
+		state, err := r.inspectUpload(v, u)
+		if err != nil {
+			return nil, err
+		}
+		f.replaced[u.key] = state == uploadOutdated
+	}
+	for _, place := range abandoned(old, v) {
+		f.hasData[place.name()] = r.hasData(old, place, f.volumes)
+	}
+	plan, err := describe(old, v, f)
+	if err != nil {
+		return nil, err
+	}
+	plan.Warnings = append(plan.Warnings, r.registryWarnings(v)...)
+	return plan, nil
+}
+
+// hasData reports whether a service has written to a volume or a path.
+func (r *Runner) hasData(v *revision, place dataPlace, volumes []docker.Volume) bool {
+	dir := place.path
+	for _, existing := range volumes {
+		if existing.Name == place.volume {
+			dir = existing.Mountpoint
+		}
+	}
+	for _, u := range v.uploads {
+		if record := r.uploadRecord(u); project.Root+"/"+u.path == dir {
+			now, err := fingerprint(r.path(project.Root), v, u)
+			return err != nil || now != record.fingerprint && now != project.Digest(nil)
+		}
+	}
+	entries, _ := os.ReadDir(r.path(dir))
+	return dir != "" && len(entries) > 0
+}
+
+func decodeCredentials(content []byte) (c project.Credentials) {
+	_ = json.Unmarshal(content, &c) // Without credentials, a registry names the problem.
+	return c
+}

@@ -1,0 +1,162 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// switchTo makes a staged revision the active one, and creates its containers. It returns warnings that last.
+func (r *Runner) switchTo(ctx context.Context, id string, log io.Writer) (warnings []string, _ error) {
+	// Docker completes a stop that its caller has abandoned, so the next attempt would misjudge that container.
+	ctx, cancel := linger(ctx, project.StopTimeout)
+	defer cancel()
+	old, err := r.linked(active)
+	if err != nil {
+		return nil, err
+	}
+	v, err := r.revision(id)
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range v.lines("directories") {
+		if err := os.MkdirAll(r.path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode
+			return nil, err
+		}
+	}
+	if warnings, err = r.updateUploads(ctx, old, v); err != nil {
+		return nil, err
+	}
+	if err := r.writeLock(ctx, v); err != nil {
+		return nil, err
+	}
+	if err := r.removeOutdated(ctx, old, v, log); err != nil {
+		return nil, err
+	}
+	if err := r.activate(v); err != nil {
+		return nil, err
+	}
+	return warnings, r.create(ctx, v, log)
+}
+
+// linger returns a context that ends some time after its parent.
+func linger(parent context.Context, delay time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(parent))
+	stop := context.AfterFunc(parent, func() { time.AfterFunc(delay, cancel) })
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+func (r *Runner) observe(ctx context.Context, v *revision) (o observed, err error) {
+	if o.containers, err = r.docker.Containers(ctx, v.name); err != nil {
+		return o, err
+	}
+	if o.volumes, err = r.docker.Volumes(ctx); err != nil {
+		return o, err
+	}
+	o.networks, err = r.docker.Networks(ctx, v.name)
+	return o, err
+}
+
+// stop stops containers in the reverse order of their dependencies.
+func (r *Runner) stop(ctx context.Context, v *revision, containers []docker.Container) (err error) {
+	for _, group := range stopOrder(v, containers) {
+		var stops sync.WaitGroup
+		errs := make([]error, len(group))
+		for i := range group {
+			stops.Go(func() { errs[i] = r.docker.Stop(ctx, group[i].ID) })
+		}
+		stops.Wait()
+		err = errors.Join(err, errors.Join(errs...))
+	}
+	return err
+}
+
+func (r *Runner) removeOutdated(ctx context.Context, old, v *revision, log io.Writer) error {
+	o, err := r.observe(ctx, v)
+	if err != nil {
+		return err
+	}
+	plan := planSwitch(old, v, o)
+	if err := r.stop(ctx, old, plan.containers); err != nil {
+		return err
+	}
+	for i := range plan.containers {
+		if err := r.docker.Remove(ctx, plan.containers[i].ID); err != nil {
+			return err
+		}
+	}
+	for _, name := range plan.volumes {
+		if err := r.docker.RemoveVolume(ctx, name); err != nil {
+			return fmt.Errorf("the volume %s cannot get its new options: %w", name, err)
+		}
+	}
+	for _, name := range plan.networks {
+		if err := r.docker.RemoveNetwork(ctx, name); err != nil && v.network(name) != nil {
+			return fmt.Errorf("the network %s cannot get its new options: %w", name, err)
+		} else if err != nil {
+			fmt.Fprintf(log, "Warning: the unused network %s remains: %v\n", name, err)
+		}
+	}
+	return nil
+}
+
+// activate links a revision. If it was not active, its migrations have not run yet.
+func (r *Runner) activate(v *revision) error {
+	if r.revisionOf(active) != v.id {
+		if err := r.remove(v.file("backup")); err != nil {
+			return err
+		}
+		if err := r.writeJSON(v.file(migrationsFile), migrations{}); err != nil {
+			return err
+		}
+		if err := r.link(r.state(active), v.id); err != nil {
+			return err
+		}
+	}
+	return r.remove(v.file(stagedFile))
+}
+
+// foreignVolume matches Compose's advice against the volumes that a clone has received.
+var foreignVolume = regexp.MustCompile(`(?m)^.*but was created for project.*\n`)
+
+// create lets Compose create the containers, and adjusts them in ways that Compose does not notice.
+func (r *Runner) create(ctx context.Context, v *revision, log io.Writer) error {
+	var output bytes.Buffer
+	if err := r.docker.Compose(ctx, &output, v.composeArgs("create", "--pull", "never")...); err != nil {
+		fmt.Fprint(log, foreignVolume.ReplaceAllString(output.String(), ""))
+		return err
+	}
+	containers, err := r.docker.Containers(ctx, v.name)
+	if err != nil {
+		return err
+	}
+	// The value is "max" or absent unless the guest is a container on a host with cgroup v2.
+	memory, _ := strconv.ParseInt(text(r.path("/sys/fs/cgroup/memory.max")), 10, 64)
+	for _, c := range slices.DeleteFunc(containers, func(c docker.Container) bool { return c.OneOff() }) {
+		if c.HostConfig.RestartPolicy.Name == "always" { // Docker would start it at boot, before its dependencies.
+			if err := r.docker.Update(ctx, c.ID, docker.Update{RestartPolicy: docker.RestartPolicy{Name: "unless-stopped"}}); err != nil {
+				return err
+			}
+		}
+		if c.State.Status == docker.Created && c.HostConfig.Memory == 0 && memory > 0 { // Runtimes size their heaps from it.
+			if err := r.docker.Update(ctx, c.ID, docker.Update{Memory: memory, MemorySwap: -1}); err != nil {
+				fmt.Fprintf(log, "Warning: the service %s does not learn the size of the guest's memory: %v\n", c.Service(), err)
+			}
+		}
+	}
+	return nil
+}

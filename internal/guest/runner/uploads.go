@@ -1,0 +1,276 @@
+package runner
+
+import (
+	"archive/tar"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// uploadRecord describes the last copy of an upload. Its file also has the time, which makes each copy distinct.
+type uploadRecord struct {
+	// fingerprint is incomplete while the files are being replaced.
+	digest, fingerprint string
+}
+
+const incomplete = "-"
+
+func (f files) uploadRecord(u upload) uploadRecord {
+	record := text(f.state("mounts", u.key))
+	if record == "" {
+		return uploadRecord{fingerprint: project.Digest(nil)}
+	}
+	parts := fields(record, 3)
+	return uploadRecord{parts[0], parts[1]}
+}
+
+type uploadState int
+
+const (
+	uploadCurrent uploadState = iota
+	uploadOutdated
+	// uploadIsData means that the guest has changed the last copy, so no upload replaces it.
+	uploadIsData
+)
+
+func (f files) inspectUpload(v *revision, u upload) (uploadState, error) {
+	record := f.uploadRecord(u)
+	switch {
+	case u.digest == noUpload:
+		return uploadCurrent, nil
+	case record.fingerprint == incomplete || !exists(f.path(project.Root, u.path)):
+		return uploadOutdated, nil
+	case record.digest == u.digest:
+		return uploadCurrent, nil
+	}
+	now, err := fingerprint(f.path(project.Root), v, u)
+	if err != nil || now == record.fingerprint {
+		return uploadOutdated, err
+	}
+	wanted, err := fingerprint(v.file("files"), v, u)
+	if now == wanted {
+		return uploadOutdated, err
+	}
+	return uploadIsData, err
+}
+
+// entry is a file, a link or a directory of an upload.
+type entry struct {
+	path string
+	fs.FileInfo
+}
+
+// entries lists an upload below a directory, without the uploads that it contains. Parents come first.
+func entries(base string, v *revision, u upload) (list []entry, _ error) {
+	err := filepath.Walk(filepath.Join(base, u.path), func(name string, info fs.FileInfo, err error) error {
+		name = strings.TrimPrefix(name, base+"/")
+		nested := name != u.path && slices.ContainsFunc(v.uploads, func(other upload) bool { return other.path == name })
+		switch {
+		case errors.Is(err, fs.ErrNotExist): // A service may be writing.
+		case err != nil:
+			return err
+		case nested && info.IsDir():
+			return fs.SkipDir
+		case !nested:
+			list = append(list, entry{name, info})
+		}
+		return nil
+	})
+	return list, err
+}
+
+// maxFingerprinted is more than any upload has.
+const maxFingerprinted = 64 << 20
+
+// fingerprint ignores directories, modes and owners, which containers often change. Records of earlier releases
+// contain it, so it must not change.
+func fingerprint(base string, v *revision, u upload) (string, error) {
+	list, err := entries(base, v, u)
+	if err != nil {
+		return "", err
+	}
+	var names, regular []string
+	var size int64
+	for _, e := range list {
+		if target, _ := os.Readlink(filepath.Join(base, e.path)); e.Mode().IsRegular() {
+			names, regular = append(names, fmt.Sprintf("%s f %d \x00", e.path, e.Size())), append(regular, e.path)
+			size += e.Size()
+		} else if !e.IsDir() {
+			names = append(names, fmt.Sprintf("%s l %d %s\x00", e.path, e.Size(), target))
+		}
+	}
+	slices.Sort(names)
+	slices.Sort(regular)
+	hash := sha256.New()
+	fmt.Fprint(hash, strings.Join(names, ""))
+	for _, name := range regular {
+		if size <= maxFingerprinted {
+			content, _ := os.ReadFile(filepath.Join(base, name)) // A missing file changes the result.
+			hash.Write(content)
+		}
+	}
+	return hex.EncodeToString(hash.Sum(nil)), nil
+}
+
+// updateUploads copies each upload into place, unless the guest has changed what was there.
+func (r *Runner) updateUploads(ctx context.Context, old, v *revision) (warnings []string, _ error) {
+	for _, u := range v.uploads {
+		dir := path.Join(project.Root, u.path)
+		if u.digest == noUpload && !exists(r.path(dir)) {
+			if err := os.MkdirAll(r.path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode
+				return nil, err
+			}
+		}
+		state, err := r.inspectUpload(v, u)
+		if err == nil && state == uploadOutdated { // The first comparison spares the writers of data a restart.
+			if err = r.stopWriters(ctx, old, v, dir); err == nil {
+				state, err = r.inspectUpload(v, u)
+			}
+		}
+		if err == nil && state == uploadOutdated {
+			err = r.replaceUpload(old, v, u)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s cannot be updated: %w", dir, err)
+		}
+		if state == uploadIsData {
+			warnings = append(warnings, dir+" has changed in the guest, so it is kept as data, and your copy is not used. "+
+				"To use your copy, remove that path in the guest, and deploy again. To prevent such changes, mount it with :ro.")
+		}
+	}
+	if kept, _ := os.ReadDir(r.path(project.Root, asideDir)); len(kept) > 0 {
+		warnings = append(warnings, fmt.Sprintf("%s/%s has the files that an interrupted update has moved aside. "+
+			"Remove it if you do not need them.", project.Root, asideDir))
+	}
+	return warnings, nil
+}
+
+func (r *Runner) stopWriters(ctx context.Context, old, v *revision, dir string) error {
+	o, err := r.observe(ctx, v)
+	if err != nil {
+		return err
+	}
+	return r.stop(ctx, old, writers(dir, o))
+}
+
+// These directories are below project.Root.
+const (
+	asideDir    = ".state/runner/replaced"
+	incomingDir = ".state/runner/incoming"
+)
+
+// replaceUpload first copies the upload, so that a full disk changes nothing. It then moves the old files aside,
+// and the new ones into place. It deletes the old files only if a comparison has shown that they are no data.
+func (r *Runner) replaceUpload(old, v *revision, u upload) error {
+	root, err := os.OpenRoot(r.path(project.Root)) // A service may have made links that lead elsewhere.
+	if err != nil {
+		return err
+	}
+	defer root.Close() //nolint:errcheck // it is only a handle
+	wanted, err := fingerprint(v.file("files"), v, u)
+	if err != nil {
+		return err
+	}
+	incoming, err := entries(v.file("files"), v, u)
+	if err != nil {
+		return err
+	}
+	if err := root.RemoveAll(incomingDir); err != nil {
+		return err
+	}
+	for _, e := range incoming {
+		if err := copyEntry(root, incomingDir+"/"+e.path, v.file("files/"+e.path), e); err != nil {
+			return err
+		}
+	}
+	aside, compared := asideDir+"/"+rand.Text(), r.uploadRecord(u).fingerprint != incomplete
+	if err := r.write(r.state("mounts", u.key), fmt.Appendln(nil, u.digest, incomplete)); err != nil {
+		return err
+	}
+	if err := r.moveAside(root, old, v, u, aside); err != nil {
+		return err
+	}
+	for _, e := range incoming {
+		if e.IsDir() { // A container may have mounted the directory, so it stays.
+			err = copyEntry(root, e.path, "", e)
+		} else {
+			err = r.move(root, incomingDir+"/"+e.path, e.path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := syncAll(root.Name()); err != nil {
+		return err
+	}
+	if err := r.write(r.state("mounts", u.key), fmt.Appendln(nil, u.digest, wanted, r.now().UnixNano())); err != nil {
+		return err
+	}
+	if !compared {
+		return root.RemoveAll(incomingDir)
+	}
+	return errors.Join(root.RemoveAll(incomingDir), root.RemoveAll(aside))
+}
+
+// moveAside leaves only the directories that the new upload has, or that a service has created.
+func (r *Runner) moveAside(root *os.Root, old, v *revision, u upload, aside string) error {
+	present, err := entries(root.Name(), v, u)
+	if err != nil {
+		return err
+	}
+	for _, e := range slices.Backward(present) {
+		next, absent := os.Lstat(v.file("files/" + e.path))
+		switch {
+		case !e.IsDir():
+			err = r.move(root, e.path, aside+"/"+e.path)
+		case absent == nil && !next.IsDir():
+			err = r.move(root, e.path, aside+"/"+e.path+"/"+rand.Text())
+		case absent != nil && old.id != "" && exists(old.file("files/"+e.path)):
+			_ = root.Remove(e.path) // It fails if the directory contains another upload.
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f files) move(root *os.Root, from, to string) error {
+	if err := f.beforeWrite(); err != nil {
+		return err
+	}
+	if err := root.MkdirAll(path.Dir(to), 0o755); err != nil {
+		return err
+	}
+	return root.Rename(from, to)
+}
+
+func copyEntry(root *os.Root, name, source string, e entry) error {
+	target, _ := os.Readlink(source) // Only a link has a target.
+	header, err := tar.FileInfoHeader(e.FileInfo, target)
+	if err != nil {
+		return err
+	}
+	var content io.Reader
+	if e.Mode().IsRegular() {
+		file, err := os.Open(source)
+		if err != nil {
+			return err
+		}
+		defer file.Close() //nolint:errcheck // the file is only read
+		content = file
+	}
+	return extract(root, name, header, content)
+}
