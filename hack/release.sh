@@ -73,6 +73,10 @@ for platform in $PLATFORMS; do
 END
   [ "$os" = linux ] || continue
   GOOS=$os GOARCH=$arch hack/licenses.sh "${programs[@]/#/./cmd/}" >"$work/$server/LICENSE.dependencies"
+  # The controller installs its agent in guests, which may have the other architecture.
+  other=arm64
+  [ "$arch" = amd64 ] || other=amd64
+  GOOS=linux GOARCH=$other go build -trimpath -buildvcs=false -ldflags "-s -w" -o "$work/$server/infra-guest-$other" ./cmd/infra-guest
   install -m 644 -t "$work/$server" "${licenses[@]}" artifacts/package/infra-apiserver.service
   install -t "$work/$server" artifacts/package/kubectl_complete-infra
   cp -r "$work/completions" "$work/$server"

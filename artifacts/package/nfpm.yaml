@@ -16,6 +16,7 @@ suggests: [bash-completion]
 contents:
 - {src: infra-apiserver, dst: /usr/bin/infra-apiserver}
 - {src: infra-guest, dst: /usr/bin/infra-guest}
+- {src: infra-guest-a*64, dst: /usr/bin/}
 - {src: infra-vm, dst: /usr/bin/infra-vm}
 - {src: infra-container, dst: /usr/bin/infra-container}
 - {src: kubectl-infra, dst: /usr/bin/kubectl-infra}

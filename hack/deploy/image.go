@@ -44,17 +44,27 @@ func buildImage(ctx context.Context, args []string) error {
 	for arch := range strings.SplitSeq(*architectures, ",") {
 		fmt.Fprintf(os.Stderr, "building for linux/%s; the first build also compiles all dependencies\n", arch)
 		o.Programs[arch] = filepath.Join(dir, arch)
-		// -trimpath removes local paths from the binaries, so that every machine builds identical
-		// ones.
-		//nolint:gosec // the user who runs the build supplies the flags
-		cmd := exec.CommandContext(ctx, "go", append([]string{"build", "-trimpath", "-buildvcs=false", "-ldflags", *ldflags, "-o", o.Programs[arch] + "/"}, packages()...)...)
-		cmd.Dir, cmd.Stdout, cmd.Stderr = *module, os.Stdout, os.Stderr
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=")
-		if err := cmd.Run(); err != nil {
-			return fmt.Errorf("programs for %s: %w", arch, err)
+		if err := build(ctx, *module, arch, *ldflags, o.Programs[arch]+"/", packages()...); err != nil {
+			return err
+		}
+		agent, other := image.ForeignAgent(arch)
+		if err := build(ctx, *module, other, "-s -w", filepath.Join(o.Programs[arch], agent), "./cmd/infra-guest"); err != nil {
+			return err
 		}
 	}
 	return write(*out, o)
+}
+
+// build compiles programs for Linux. -trimpath removes local paths, so that every machine builds identical binaries.
+func build(ctx context.Context, module, arch, ldflags, out string, packages ...string) error {
+	//nolint:gosec // the user who runs the build supplies the flags
+	cmd := exec.CommandContext(ctx, "go", append([]string{"build", "-trimpath", "-buildvcs=false", "-ldflags", ldflags, "-o", out}, packages...)...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = module, os.Stdout, os.Stderr
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=")
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("programs for %s: %w", arch, err)
+	}
+	return nil
 }
 
 // licenses returns the license of the module, followed by those of the programs' dependencies.

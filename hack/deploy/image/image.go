@@ -26,6 +26,15 @@ const User = 65532
 // were tested together.
 var Programs = []string{"infra-apiserver", "infra-controller", "infra-guest"}
 
+// ForeignAgent returns the name and the architecture of the agent that the controller installs in guests of the other
+// architecture. The image has it if the directory of the programs does.
+func ForeignAgent(arch string) (name, other string) {
+	if other = "amd64"; arch == other {
+		other = "arm64"
+	}
+	return "infra-guest-" + other, other
+}
+
 // VirtualWorkspaces is the name of a symbolic link to the first program. The kcp operator runs
 // /virtual-workspaces in the image that a VirtualWorkspace specifies.
 const VirtualWorkspaces = "virtual-workspaces"
@@ -124,7 +133,17 @@ func layers(dir, arch string, licenses []byte) ([]layer, error) {
 		}
 		out = append(out, layer{name, files})
 	}
-	return out, nil
+	name, other := ForeignAgent(arch)
+	binary, err := os.ReadFile(filepath.Join(dir, name))
+	if errors.Is(err, os.ErrNotExist) {
+		return out, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if err := checkProgram(bytes.NewReader(binary), other); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return append(out, layer{name, []file{{name: name, mode: 0o755, content: binary}}}), nil
 }
 
 // build makes the image of one platform.

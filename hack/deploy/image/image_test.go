@@ -49,6 +49,17 @@ func options(t *testing.T) Options {
 	return o
 }
 
+func TestImageHasTheAgentOfTheOtherArchitecture(t *testing.T) {
+	o := options(t)
+	if err := os.Link(filepath.Join(o.Programs["arm64"], "infra-guest"), filepath.Join(o.Programs["amd64"], "infra-guest-arm64")); err != nil {
+		t.Fatal(err)
+	}
+	all, err := layers(o.Programs["amd64"], "amd64", nil)
+	if err != nil || all[len(all)-1].files[0].name != "infra-guest-arm64" {
+		t.Errorf("the last of %d layers is not the agent: %v", len(all), err)
+	}
+}
+
 // The same inputs produce identical files, regardless of what the output directory contained
 // before.
 func TestReproducible(t *testing.T) {

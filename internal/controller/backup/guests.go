@@ -2,11 +2,15 @@ package backup
 
 import (
 	"context"
+	"strings"
 	"time"
+
+	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -44,6 +48,12 @@ func (dial SSHGuests) Open(ctx context.Context, c *v1alpha1.ComputeContract) (Gu
 	// The stream outlives this call, so the timeout closes the connection instead of ending ctx.
 	late := time.AfterFunc(startTimeout, func() { _ = conn.Close() })
 	defer late.Stop()
+	if strings.Contains(c.Spec.Prepare, project.Program) {
+		// The backups of a Compose project must not depend on this. The guest keeps the runner that it has.
+		if err := conn.InstallRunner(ctx); err != nil {
+			klog.FromContext(ctx).Error(err, "Failed to install the runner of the Compose project")
+		}
+	}
 	stream, err := conn.Data(ctx)
 	if err != nil {
 		_ = conn.Close() // the first error is the cause

@@ -17,6 +17,10 @@ func (c *Client) Architecture(ctx context.Context) (string, error) {
 	if err := c.call(ctx, "uname -m", nil, out); err != nil && !errors.Is(err, ErrNoAgent) && !errors.Is(err, ErrRefused) {
 		return "", err
 	}
-	words := append([]string{""}, strings.Fields(out.kept.String())...) // The shell's startup files can print words first.
-	return architectures[words[len(words)-1]], nil
+	return architectureOf(out.kept.String()), nil
+}
+
+func architectureOf(uname string) string {
+	words := append([]string{""}, strings.Fields(uname)...) // The shell's startup files can print words first.
+	return architectures[words[len(words)-1]]
 }

@@ -79,6 +79,11 @@ func (b *backup) run(ctx context.Context) (result wire.Result, err error) {
 		if err := b.session.runHook(ctx, b.request.Fence); err != nil {
 			return result, err
 		}
+		if b.request.Fence {
+			if err := b.session.System.ProtectImages(ctx); err != nil {
+				b.warnings.addf("%v", err)
+			}
+		}
 	}
 	if !b.request.Repeat {
 		b.cache = loadCache(b.session.State)

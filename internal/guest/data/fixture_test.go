@@ -90,6 +90,8 @@ func (s *system) Kill(context.Context) error              { return errors.ErrUns
 
 func (s *system) StartServices(context.Context) error { s.stopped = false; return nil }
 
+func (s *system) ProtectImages(context.Context) error { return nil }
+
 func (s *system) StopPrograms(ctx context.Context) error { return s.StopServices(ctx) }
 
 func (s *system) StopServices(context.Context) error {

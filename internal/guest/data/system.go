@@ -15,6 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/owners"
 	"socialweb.computer/infra-apiserver/internal/guest/prepare"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/runner"
 )
 
 // System contains the operations that affect the whole guest. The packages freeze, owners and prepare
@@ -24,9 +26,12 @@ type System interface {
 	Configured() (bool, error)
 	// Pause stops the processes. The function resume fails if the processes did not stay stopped.
 	Pause(ctx context.Context, limit time.Duration) (resume func() error, err error)
+	// ProtectImages adds the images of a Compose project to its data if their registry has dropped them.
+	ProtectImages(ctx context.Context) error
 	StopServices(ctx context.Context) error
 	StartServices(ctx context.Context) error
 	// StopPrograms asks all of the user's programs to exit, and waits for at most guest.ShutdownTimeout.
+	// A Compose project stops before that, within its own grace periods.
 	StopPrograms(ctx context.Context) error
 	Fence(ctx context.Context, paths []string) (string, error)
 	FenceID(ctx context.Context) (string, error)
@@ -70,13 +75,30 @@ func (thisGuest) Fence(ctx context.Context, paths []string) (string, error) {
 	return id, errors.Join(err, suspended)
 }
 
-func (thisGuest) StopPrograms(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, guest.ShutdownTimeout)
+// saveTimeout limits ProtectImages. Together with the hook, it stays below the time after which a backup has stalled.
+const saveTimeout = 4 * time.Minute
+
+func (thisGuest) ProtectImages(ctx context.Context) error {
+	if !exists(project.Program) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 	defer cancel()
-	return freeze.Terminate(ctx, prepare.StopAllServices)
+	return runner.New().ProtectImages(ctx)
 }
 
-func (thisGuest) StopServices(ctx context.Context) error      { return prepare.StopServices(ctx) }
+func (thisGuest) StopPrograms(ctx context.Context) error {
+	failure := prepare.StopProject(ctx)
+	ctx, cancel := context.WithTimeout(ctx, guest.ShutdownTimeout)
+	defer cancel()
+	return errors.Join(failure, freeze.Terminate(ctx, prepare.StopAllServices))
+}
+
+func (thisGuest) StopServices(ctx context.Context) error {
+	failure := prepare.StopProject(ctx)
+	return errors.Join(failure, prepare.StopServices(ctx))
+}
+
 func (thisGuest) StartServices(ctx context.Context) error     { return prepare.StartServices(ctx) }
 func (thisGuest) FenceID(ctx context.Context) (string, error) { return freeze.FenceID(ctx) }
 func (thisGuest) Fenced() bool                                { return freeze.Fenced() }

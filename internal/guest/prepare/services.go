@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
@@ -38,6 +39,21 @@ func StopServices(ctx context.Context) error {
 		return err
 	}
 	return systemctl(ctx, "stop", slices.DeleteFunc(r.Units, func(name string) bool { return !slices.Contains(now.active, name) }))
+}
+
+// StopProject stops a Compose project, if the guest has one. It must stop before Docker does, which would
+// ignore the dependencies of its services.
+func StopProject(ctx context.Context) error {
+	if _, err := os.Lstat(project.Program); err != nil {
+		return nil //nolint:nilerr // the guest has no project
+	}
+	ctx, cancel := context.WithTimeout(ctx, project.StopTimeout)
+	defer cancel()
+	now, err := recordActiveUnits(ctx)
+	if err != nil || !slices.Contains(now.active, project.Unit) {
+		return err
+	}
+	return systemctl(ctx, "stop", []string{project.Unit})
 }
 
 // StopAllServices is like StopServices for all units that the guest does not require to stay reachable. Transient
