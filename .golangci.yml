@@ -218,6 +218,7 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/guest/client
+            - socialweb.computer/infra-apiserver/internal/guest/project
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/model

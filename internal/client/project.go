@@ -25,6 +25,9 @@ import (
 // of the other labels, because a manifest for undelete omits those.
 const LabelProject = "socialweb.computer/compose-project"
 
+// labelCredentials selects the Secrets that the server may read behind kcp.
+const labelCredentials = "infra.socialweb.computer/credentials" //nolint:gosec // it is only a name
+
 // IsProject reports whether `kubectl infra deploy` has created the deployment.
 func (d *Deployment) IsProject() bool { return d.Meta.Labels[LabelProject] == "true" }
 
@@ -89,9 +92,10 @@ func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Proj
 
 // SecretWith returns the manifest of the project's Secret.
 func (p *Project) SecretWith(data map[string][]byte) *corev1.Secret {
+	labels := map[string]string{LabelProject: "true", labelCredentials: "true"}
 	return &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: p.SecretRef.Name, Namespace: p.SecretRef.Namespace, Labels: map[string]string{LabelProject: "true"}},
+		ObjectMeta: metav1.ObjectMeta{Name: p.SecretRef.Name, Namespace: p.SecretRef.Namespace, Labels: labels},
 		Data:       data,
 	}
 }
@@ -105,7 +109,8 @@ func (p *Project) Has(data map[string][]byte) bool {
 func (c *Client) WriteProjectSecret(ctx context.Context, p *Project, data map[string][]byte, serverDryRun bool) error {
 	secret, request := p.SecretWith(data), c.API.RESTClient().Post().AbsPath(secretPath(p.SecretRef))
 	if p.Secret != nil {
-		secret.ObjectMeta, request = p.Secret.ObjectMeta, c.API.RESTClient().Put().AbsPath(secretPath(p.SecretRef), secret.Name)
+		secret.ObjectMeta, request = *p.Secret.ObjectMeta.DeepCopy(), c.API.RESTClient().Put().AbsPath(secretPath(p.SecretRef), secret.Name)
+		secret.Labels[labelCredentials] = "true"
 	}
 	body, err := json.Marshal(secret)
 	if err != nil {

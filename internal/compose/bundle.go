@@ -17,21 +17,22 @@ import (
 	"github.com/distribution/reference"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
-// These are the keys of a project's Secret.
-const (
-	keyArchive  = "project.tar.gz"
-	keyRegistry = "registry.json"
-	// keyValues has one value per line. The agent masks every line of a Secret in its logs.
-	keyValues = "values"
-)
+// keyValues is the key of a Secret that has one value per line. The agent masks every line of a Secret in its logs.
+const keyValues = "values"
 
 const (
 	// MaxArchiveBytes leaves room in the Secret for the other keys.
 	MaxArchiveBytes = 1<<20 - 64<<10
-	manifestFile    = "manifest.json"
+	// maxUnpackedBytes limits an archive that is read.
+	maxUnpackedBytes = 8 * maxUploadBytes
+
+	manifestFile, scriptFile, pullFile, servicesFile = "manifest.json", "guest.sh", "pull", "services"
+	// format is 0 in a manifest that has neither profiles nor Filled.
+	format = 1
 )
 
 // Settings are the choices that last from one deploy to the next.
@@ -46,7 +47,7 @@ type Settings struct {
 // that are separated by spaces:
 //
 //	manifest.json     the Settings, the services, the variables, and the values that must not appear in a log
-//	guest.sh
+//	guest.sh          the script that data.prepare installs
 //	compose.json      the resolved project
 //	name, pull        the project's name, and Settings.Pull
 //	services          name, "one-shot" or "server", replicas, image, repository and optionally platform
@@ -57,21 +58,24 @@ type Settings struct {
 //	targets-SERVICE   the paths at which it mounts something; absent if its image's volumes stay anonymous
 type Bundle struct {
 	archive []byte
+	// running has the services of the active profiles, if Open has read the archive.
+	running []string
 	manifest
 }
 
 type manifest struct {
 	Settings
+	Format   int      `json:"format,omitempty"`
 	Services []string `json:"services"`
-	// Variables names the variables that were set.
+	Profiles []string `json:"profiles,omitempty"`
+	// Variables names the variables that were set, and Filled those of them that were not empty.
 	Variables []string `json:"variables,omitempty"`
+	Filled    []string `json:"filled,omitempty"`
 	Values    []string `json:"values,omitempty"`
 }
 
-func digest(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
-
 func lines(name string, items []string) entry {
-	var text []byte
+	text := []byte{} // A Secret cannot have the value null.
 	for _, item := range items {
 		text = append(append(text, item...), '\n')
 	}
@@ -79,7 +83,7 @@ func lines(name string, items []string) entry {
 }
 
 // Revision identifies the bundle.
-func (b *Bundle) Revision() string { return digest(b.archive) }
+func (b *Bundle) Revision() string { return project.Digest(b.archive) }
 
 // Mounts reports whether a path, as a Compose file would name it, is uploaded.
 func (p *Project) Mounts(written string) bool { return p.uploads[p.uploadPath(written)] != nil }
@@ -90,20 +94,32 @@ func (p *Project) Resembles(b *Bundle) bool {
 	return kept == len(p.model.Services) || 2*kept > len(b.Services)
 }
 
-// LostVariables returns the variables that were set for an earlier revision, if none of them is set now. That
-// happens in a fresh clone, which has no .env.
-func (p *Project) LostVariables(b *Bundle) []string {
-	if slices.ContainsFunc(b.Variables, func(name string) bool { return p.variables[name] }) {
-		return nil
+// LostVariables returns the variables that had a value in an earlier revision, and now have none. It also reports
+// whether no variable of that revision is set, as in a fresh clone, which has no .env.
+func (p *Project) LostVariables(b *Bundle) (lost []string, all bool) {
+	all = true
+	for _, name := range b.Variables {
+		value, used := p.variables[name]
+		hadValue := b.Format == 0 && value == nil || slices.Contains(b.Filled, name)
+		if used && hadValue && (value == nil || *value == "") {
+			lost = append(lost, name)
+		}
+		all = all && value == nil
 	}
-	return slices.DeleteFunc(slices.Clone(b.Variables), func(name string) bool { _, used := p.variables[name]; return !used })
+	return lost, all && len(lost) > 0
 }
 
 // Bundle reads the mounted files, and packs the project.
 func (p *Project) Bundle(s Settings) (*Bundle, error) {
-	b := &Bundle{manifest: manifest{Settings: s, Services: p.model.ServiceNames()}}
+	b := &Bundle{manifest: manifest{Settings: s, Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles}}
 	b.Values = sets.List(p.values.Clone().Delete(b.Services...).Delete(""))
-	b.Variables = slices.DeleteFunc(slices.Sorted(maps.Keys(p.variables)), func(name string) bool { return !p.variables[name] })
+	for _, name := range slices.Sorted(maps.Keys(p.variables)) {
+		if value := p.variables[name]; value != nil {
+			if b.Variables = append(b.Variables, name); *value != "" {
+				b.Filled = append(b.Filled, name)
+			}
+		}
+	}
 	head, err := json.Marshal(b.manifest)
 	if err != nil {
 		return nil, err
@@ -116,21 +132,49 @@ func (p *Project) Bundle(s Settings) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	var archive bytes.Buffer
-	zipped := gzip.NewWriter(&archive)
-	if err := errors.Join(writeArchive(zipped, slices.Concat([]entry{
-		file(manifestFile, 0o600, head), file("guest.sh", 0o700, guestScript), file("compose.json", 0o600, model),
-		file("name", 0o600, []byte(p.model.Name)), file("pull", 0o600, []byte(s.Pull)), lines("directories", sets.List(p.directories)),
-	}, p.describeServices(), uploads)), zipped.Close()); err != nil {
-		return nil, err
+	b.archive, err = compress(slices.Concat([]entry{
+		file(manifestFile, 0o600, head), file(scriptFile, 0o700, guestScript), file("compose.json", 0o600, model),
+		file("name", 0o600, []byte(p.model.Name)), file(pullFile, 0o600, []byte(s.Pull)), lines("directories", sets.List(p.directories)),
+	}, p.describeServices(), uploads))
+	if err == nil && len(b.archive)+len(head) > MaxArchiveBytes {
+		err = p.tooLarge(sizes)
 	}
-	if b.archive = archive.Bytes(); len(b.archive)+len(head) > MaxArchiveBytes {
-		return nil, p.tooLarge(sizes)
-	}
-	return b, nil
+	return b, err
 }
 
-func mountKey(below string) string { return digest([]byte(below))[:16] }
+func compress(entries []entry) ([]byte, error) {
+	var archive bytes.Buffer
+	zipped := gzip.NewWriter(&archive)
+	if err := writeArchive(zipped, entries); err != nil {
+		return nil, err
+	}
+	err := zipped.Close()
+	return archive.Bytes(), err
+}
+
+// WithPull returns the same project with another value of Settings.Pull, and with this release's script.
+func (b *Bundle) WithPull(token string) (*Bundle, error) {
+	changed := &Bundle{manifest: b.manifest}
+	changed.Pull = token
+	head, err := json.Marshal(changed.manifest)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := b.entries()
+	if err != nil {
+		return nil, err
+	}
+	for i := range entries {
+		h := &entries[i].header
+		if content, found := map[string][]byte{manifestFile: head, scriptFile: guestScript, pullFile: []byte(token)}[h.Name]; found {
+			entries[i] = file(h.Name, h.Mode, content)
+		}
+	}
+	changed.archive, err = compress(entries)
+	return changed, err
+}
+
+func mountKey(below string) string { return project.Digest([]byte(below))[:16] }
 
 // readUploads returns the file "mounts" and the uploads, and the size of each upload.
 func (p *Project) readUploads(skipped []string) (all []entry, sizes map[string]int64, _ error) {
@@ -173,7 +217,7 @@ func (p *Project) describeServices() (entries []entry) {
 		list = append(list, fmt.Sprintln(s.name, kind, s.replicas, reference.FamiliarString(s.image), reference.FamiliarName(s.image), s.platform))
 		var keys []string
 		for _, below := range slices.Sorted(maps.Keys(p.uploads)) {
-			if slices.ContainsFunc(s.uploads, func(own string) bool { return within(below, own) }) {
+			if slices.ContainsFunc(s.uploads, func(own string) bool { return project.Within(below, own) }) {
 				keys = append(keys, mountKey(below))
 			}
 		}
@@ -181,40 +225,67 @@ func (p *Project) describeServices() (entries []entry) {
 			entries = append(entries, lines("targets-"+s.name, s.targets))
 		}
 	}
-	return append(entries, file("services", 0o600, []byte(strings.Join(list, ""))))
+	return append(entries, file(servicesFile, 0o600, []byte(strings.Join(list, ""))))
 }
 
 // Open reads an archive, which may come from a guest.
 func Open(archive []byte) (*Bundle, error) {
 	b := &Bundle{archive: archive}
-	zipped, err := gzip.NewReader(bytes.NewReader(archive))
-	if err == nil {
-		files := tar.NewReader(io.LimitReader(zipped, MaxArchiveBytes))
-		if _, err = files.Next(); err == nil {
-			err = json.NewDecoder(files).Decode(&b.manifest)
+	damaged := errors.New("the project's archive is damaged")
+	entries, err := b.entries()
+	if err != nil || len(entries) == 0 || json.Unmarshal(entries[0].content, &b.manifest) != nil {
+		return nil, damaged
+	}
+	if i := slices.IndexFunc(entries, func(e entry) bool { return e.header.Name == servicesFile }); i >= 0 {
+		for line := range strings.Lines(string(entries[i].content)) {
+			name, _, _ := strings.Cut(line, " ")
+			b.running = append(b.running, name)
 		}
-	}
-	if err == nil { // A connection that breaks shortens the archive.
-		_, err = io.Copy(io.Discard, io.LimitReader(zipped, 8*maxUploadBytes))
-	}
-	if err != nil || len(archive) > MaxArchiveBytes {
-		return nil, errors.New("the project's archive is damaged")
 	}
 	return b, nil
 }
 
+func (b *Bundle) entries() (entries []entry, _ error) {
+	if len(b.archive) > MaxArchiveBytes {
+		return nil, errors.New("the archive is too large")
+	}
+	zipped, err := gzip.NewReader(bytes.NewReader(b.archive))
+	if err != nil {
+		return nil, err
+	}
+	unpacked := io.LimitReader(zipped, maxUnpackedBytes)
+	for files := tar.NewReader(unpacked); ; {
+		header, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			_, err = io.Copy(io.Discard, unpacked) // The checksum shows whether a broken connection has shortened the archive.
+			return entries, err
+		} else if err != nil {
+			return nil, err
+		}
+		content, err := io.ReadAll(io.LimitReader(files, maxUploadBytes))
+		if err != nil {
+			return nil, err
+		}
+		header.Format = tar.FormatUnknown
+		entries = append(entries, entry{*header, content})
+	}
+}
+
 // FromSecret returns the bundle and the registry credentials in the data of a Secret.
-func FromSecret(data map[string][]byte) (*Bundle, Credentials, error) {
-	var credentials Credentials
-	_ = json.Unmarshal(data[keyRegistry], &credentials) // The key is optional.
-	b, err := Open(data[keyArchive])
+func FromSecret(data map[string][]byte) (*Bundle, project.Credentials, error) {
+	var credentials project.Credentials
+	_ = json.Unmarshal(data[project.KeyRegistry], &credentials) // The key is optional.
+	// An earlier release has also stored the tokens of Docker's account.
+	maps.DeleteFunc(credentials.Auths, func(key string, _ project.Login) bool { return project.RegistryOf(key) == "" })
+	b, err := Open(data[project.KeyArchive])
 	return b, credentials, err
 }
 
 // Secret returns the data of the project's Secret.
-func (b *Bundle) Secret(credentials Credentials) map[string][]byte {
+func (b *Bundle) Secret(credentials project.Credentials) map[string][]byte {
 	registry, _ := json.Marshal(credentials) //nolint:errchkjson // it has only strings
-	return map[string][]byte{keyArchive: b.archive, keyRegistry: registry, keyValues: lines("", slices.Concat(b.Values, credentials.values())).content}
+	values := lines("", slices.Concat(b.Values, secretValues(credentials))).content
+	return map[string][]byte{project.KeyArchive: b.archive, project.KeyRegistry: registry, keyValues: values}
 }
 
 // Values returns the part of a Secret's data that must not appear in output.

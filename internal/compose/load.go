@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -26,7 +27,12 @@ import (
 type Options struct {
 	Name                      string
 	Files, EnvFiles, Profiles []string
+	// Deployed returns the revision that runs under a name, or nil. Its profiles apply unless the user selects some.
+	Deployed func(name string) (*Bundle, error)
 }
+
+// ErrNoFile means that the options name no Compose file, and that there is no default.
+var ErrNoFile = errors.New("there is no compose.yaml in this directory or above it: change to the project's directory, or specify -f FILE")
 
 // Project is a Compose project whose paths refer to the guest.
 type Project struct {
@@ -50,22 +56,59 @@ type Project struct {
 	directories sets.Set[string]
 	// values must not appear in a log.
 	values sets.Set[string]
-	// variables says for each variable that the project uses whether it is set.
-	variables map[string]bool
+	// variables has the value of each variable that the project uses, or nil if it is not set.
+	variables map[string]*string
+	// profiles are the active profiles. choseProfiles is true if the user has selected them, or none.
+	profiles      []string
+	choseProfiles bool
+	// declared has the secrets and the configs as the files declare them.
+	declared types.Project
 }
 
 // Load reads and checks a project.
 func Load(ctx context.Context, o Options) (*Project, error) {
-	p := &Project{uploads: map[string]*upload{}, directories: sets.New[string](), values: sets.New[string](), variables: map[string]bool{}}
-	err := p.parse(ctx, o)
-	if err == nil {
-		p.Name = cmp.Or(o.Name, strings.Trim(strings.ReplaceAll(p.model.Name, "_", "-"), "-"))
-		err = p.translate()
+	p := &Project{uploads: map[string]*upload{}, directories: sets.New[string](), values: sets.New[string](), variables: map[string]*string{}}
+	invalid := p.parse(ctx, o)
+	if invalid != nil { // A service may depend on one whose profile the deployed revision has.
+		all, chose := o, p.choseProfiles
+		all.Profiles = []string{allProfiles}
+		if o.Deployed == nil || chose || p.parse(ctx, all) != nil {
+			return nil, p.inSource(invalid)
+		}
+		p.choseProfiles, p.profiles = false, nil
 	}
-	if err != nil && p.source != "" {
-		err = fmt.Errorf("%s: %w", p.source, err)
+	p.Name = cmp.Or(o.Name, strings.Trim(strings.ReplaceAll(p.model.Name, "_", "-"), "-"))
+	if o.Deployed != nil {
+		deployed, err := o.Deployed(p.Name)
+		if err == nil && deployed != nil && !p.choseProfiles {
+			err = p.keepProfiles(deployed)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
-	return p, err
+	if invalid != nil && len(p.profiles) == 0 {
+		return nil, p.inSource(invalid)
+	}
+	if err := p.checkProfiles(); err != nil {
+		return nil, p.inSource(err)
+	}
+	return p, p.inSource(p.translate())
+}
+
+func (p *Project) inSource(err error) error {
+	if err == nil || p.source == "" {
+		return err
+	}
+	return fmt.Errorf("%s: %w", p.source, err)
+}
+
+// use records that the project uses a variable.
+func (p *Project) use(name, value string, found bool) {
+	p.values.Insert(value)
+	if p.variables[name] = nil; found {
+		p.variables[name] = &value
+	}
 }
 
 // logging protects logrus's standard logger, to which compose-go writes its warnings.
@@ -102,7 +145,7 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 		return withRemedy(err)
 	}
 	if len(options.ConfigPaths) == 0 {
-		return errors.New("there is no compose.yaml in this directory or above it: change to the project's directory, or specify -f FILE")
+		return ErrNoFile
 	}
 	var names []string
 	for _, file := range options.ConfigPaths {
@@ -112,8 +155,13 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 		names = append(names, filepath.Base(file))
 	}
 	p.source = strings.Join(names, ", ")
-	p.model, err = options.LoadProject(ctx)
-	return withRemedy(err)
+	_, inEnvironment := options.Environment[consts.ComposeProfiles]
+	p.choseProfiles = len(o.Profiles) > 0 || inEnvironment
+	if p.model, err = options.LoadProject(ctx); err != nil {
+		return withRemedy(err)
+	}
+	p.profiles = sets.List(sets.New(p.model.Profiles...).Delete(""))
+	return nil
 }
 
 func (p *Project) configureLoader(o *loader.Options) {
@@ -125,8 +173,7 @@ func (p *Project) configureLoader(o *loader.Options) {
 	o.Interpolate.LookupValue = func(name string) (string, bool) {
 		value, found := lookup(name)
 		if name != "PWD" && name != "COMPOSE_PROJECT_NAME" {
-			p.values.Insert(value)
-			p.variables[name] = found
+			p.use(name, value, found)
 		}
 		return value, found
 	}
@@ -149,6 +196,11 @@ func withRemedy(err error) error {
 
 // resolveFiles merges a service's env_file and label_file into the service.
 func (p *Project) resolveFiles(s types.ServiceConfig) (types.ServiceConfig, error) {
+	for name, value := range s.Environment { // Such a variable may come from the user's shell.
+		if given, found := p.model.Environment[name]; value == nil || found && given == *value {
+			p.use(name, given, found)
+		}
+	}
 	for i := range s.EnvFiles {
 		s.EnvFiles[i].Path = p.localPath(s.EnvFiles[i].Path)
 	}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	guestproject "socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 type files map[string]string
@@ -113,7 +115,7 @@ func TestProjectIsResolvedForTheGuest(t *testing.T) {
 	assert.JSONEq(t, `["tools"]`, field(t, packed, "services", "tool", "profiles"))
 	assert.JSONEq(t, `"compose_db"`, field(t, packed, "volumes", "db", "name"))
 	assert.JSONEq(t, `"/srv/compose/inline/secret-token"`, field(t, packed, "secrets", "token", "file"))
-	assert.Contains(t, packed["compose.json"], `"source": "`+anonymousVolume("web", "/cache"))
+	assert.Contains(t, packed["compose.json"], `"source": "`+guestproject.AnonymousVolume("web", "/cache"))
 	assert.Contains(t, packed["mounts"], " - project/data\n")
 	assert.Subset(t, packed, files{
 		"files/project/conf/a": "a", "files/project/conf/inner/b": "b", "files/project/parts/init.sql": "SELECT 1",
@@ -153,7 +155,7 @@ func TestBadProjects(t *testing.T) {
 		"remove pull_policy: never":                       oneService("pull_policy: never"),
 		"invalid platform":                                oneService(`platform: "a b"`),
 		"invalid path":                                    oneService(`volumes: ["./a\nb:/a"]`),
-		"does not know post_start":                        oneService("post_start: [{command: ls}]"),
+		"does not know services.web.post_start":           oneService("post_start: [{command: ls}]"),
 		"port 22 of the guest is for logins":              oneService(`ports: ["22:22"]`),
 		"service b: the service a also publishes port 80": {"compose.yaml": `services: {a: {image: a, ports: ["80:1"]}, b: {image: b, ports: ["80:2"]}}`},
 		"no service is enabled":                           oneService("profiles: [off]"),
@@ -180,7 +182,7 @@ func TestLargeMountsCanBeSkipped(t *testing.T) {
 
 		_, b, packed := pack(t, project, Options{}, Settings{Skipped: []string{"data/"}})
 		assert.Equal(t, "small", packed["files/project/conf"])
-		read, _, err := FromSecret(b.Secret(Credentials{}))
+		read, _, err := FromSecret(b.Secret(guestproject.Credentials{}))
 		require.NoError(t, err)
 		assert.Equal(t, b.Settings, read.Settings)
 		_, err = Open(b.archive[:len(b.archive)-1])
@@ -202,18 +204,7 @@ func TestOneShots(t *testing.T) {
 	}
 }
 
-func TestOnlyTheProjectsCredentialsAreSent(t *testing.T) {
-	p, b, _ := pack(t, oneService(""), Options{}, Settings{})
-	credentials, err := p.Credentials([]byte(`{"auths": {"https://index.docker.io/v1/": {"auth": "YTpodWItcGFzc3dvcmQ="}, "example.com": {"password": "other"}}}`))
-	require.NoError(t, err)
-	secret := b.Secret(credentials)
-	assert.JSONEq(t, `{"auths": {"https://index.docker.io/v1/": {"auth": "YTpodWItcGFzc3dvcmQ="}}}`, string(secret[keyRegistry]))
-	assert.Contains(t, string(secret[keyValues]), "\nhub-password\n")
-	_, err = p.Credentials([]byte(`{"auths": {"https://index.docker.io/v1/": {}}, "credsStore": "desktop"}`))
-	assert.ErrorContains(t, err, "without a credential helper")
-}
-
 // A change of these scripts would replace every guest at the next apply of a dry run's output.
 func TestStubsDoNotChange(t *testing.T) {
-	assert.Equal(t, "6716809557e865e3", digest([]byte(Prepare + UserData))[:16])
+	assert.Equal(t, "6716809557e865e3", guestproject.Digest([]byte(Prepare + UserData))[:16])
 }

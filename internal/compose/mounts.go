@@ -1,6 +1,8 @@
 package compose
 
 import (
+	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -16,6 +19,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -69,7 +73,7 @@ func (p *Project) translateMounts(c *types.ServiceConfig, s *service) (err error
 			}
 			sources = append(sources, v.Source)
 		case v.Type == types.VolumeTypeVolume && v.Source == "" && s.replicas <= 1:
-			v.Source = anonymousVolume(c.Name, path.Clean(v.Target))
+			v.Source = project.AnonymousVolume(c.Name, path.Clean(v.Target))
 			p.model.Volumes[v.Source] = types.VolumeConfig{Name: v.Source}
 		case v.Type != types.VolumeTypeVolume && v.Type != types.VolumeTypeTmpfs:
 			return fmt.Errorf("the guest cannot mount %s, whose type is %s: use bind, volume or tmpfs", v.Target, v.Type)
@@ -91,22 +95,19 @@ func (p *Project) translateMounts(c *types.ServiceConfig, s *service) (err error
 	return err
 }
 
-// anonymousVolume names a volume, so that a new container finds it. guest.sh computes the same names.
-func anonymousVolume(service, target string) string {
-	return "anonymous_" + service + "_" + digest([]byte(target))[:12]
-}
-
 // placeFiles translates the secrets and configs of a service, and returns their files in the guest.
 func (p *Project) placeFiles(c *types.ServiceConfig) (files []string, _ error) {
-	for _, ref := range c.Secrets {
-		object, err := p.placeFile("secret", ref.Source, types.FileObjectConfig(p.model.Secrets[ref.Source]))
+	for i := range c.Secrets {
+		ref := (*types.FileReferenceConfig)(&c.Secrets[i])
+		object, err := p.placeFile("secret", c.Name, ref, types.FileObjectConfig(p.declared.Secrets[ref.Source]))
 		if err != nil {
 			return nil, err
 		}
 		p.model.Secrets[ref.Source], files = types.SecretConfig(object), append(files, object.File)
 	}
-	for _, ref := range c.Configs {
-		object, err := p.placeFile("config", ref.Source, types.FileObjectConfig(p.model.Configs[ref.Source]))
+	for i := range c.Configs {
+		ref := (*types.FileReferenceConfig)(&c.Configs[i])
+		object, err := p.placeFile("config", c.Name, ref, types.FileObjectConfig(p.declared.Configs[ref.Source]))
 		if err != nil {
 			return nil, err
 		}
@@ -116,11 +117,10 @@ func (p *Project) placeFiles(c *types.ServiceConfig) (files []string, _ error) {
 }
 
 // placeFile turns a secret or a config into a file in the guest.
-func (p *Project) placeFile(kind, name string, o types.FileObjectConfig) (_ types.FileObjectConfig, err error) {
+func (p *Project) placeFile(kind, service string, ref *types.FileReferenceConfig, o types.FileObjectConfig) (_ types.FileObjectConfig, err error) {
+	name := ref.Source
 	value, found := p.model.Environment[o.Environment]
 	switch {
-	case strings.HasPrefix(o.File, root+"/"): // Another service uses it too.
-		return o, nil
 	case bool(o.External):
 		return o, fmt.Errorf("the %s %s is external: give it a file", kind, name)
 	case o.File != "":
@@ -129,13 +129,32 @@ func (p *Project) placeFile(kind, name string, o types.FileObjectConfig) (_ type
 	case o.Environment != "" && !found:
 		return o, fmt.Errorf("the %s %s requires the variable %s: set it in .env or with --env-file", kind, name, o.Environment)
 	case o.Environment != "":
-		p.values.Insert(value)
+		p.use(o.Environment, value, found)
 	default:
 		value = o.Content
 	}
-	below := "inline/" + kind + "-" + name
-	p.uploads[below] = &upload{written: kind + " " + name, inline: []byte(value)}
+	inline := file("", 0o444, []byte(value))
+	if ref.UID != "" || ref.GID != "" || ref.Mode != nil { // Compose applies them to such a file, so the service gets its own.
+		if err := setAccess(&inline.header, ref); err != nil {
+			return o, fmt.Errorf("the %s %s: %w", kind, name, err)
+		}
+		ref.Source, ref.Target = name+"."+service, cmp.Or(ref.Target, name)
+	}
+	below := "inline/" + kind + "-" + ref.Source
+	p.uploads[below] = &upload{written: kind + " " + name, inline: inline}
 	return types.FileObjectConfig{Name: o.Name, File: path.Join(root, below)}, nil
+}
+
+func setAccess(h *tar.Header, ref *types.FileReferenceConfig) error {
+	uid, uidErr := strconv.ParseUint(cmp.Or(ref.UID, "0"), 10, 16)
+	gid, gidErr := strconv.ParseUint(cmp.Or(ref.GID, "0"), 10, 16)
+	if uidErr != nil || gidErr != nil {
+		return fmt.Errorf("invalid uid %q or gid %q: use numbers up to %d", ref.UID, ref.GID, maxID)
+	}
+	if h.Uid, h.Gid = int(uid), int(gid); ref.Mode != nil {
+		h.Mode = int64(*ref.Mode)
+	}
+	return nil
 }
 
 // localPath returns the absolute form of a path in a Compose file.
@@ -187,15 +206,15 @@ func (p *Project) place(user, written string, writable, required bool) (string, 
 
 // placeInGuest checks an absolute path, and declares it as data if it can be backed up.
 func (p *Project) placeInGuest(user, dir string, writable bool) error {
-	system := v1alpha1.CheckDataPath(dir) != nil || within(dir, "/var/log") || within(dir, "/var/lib/docker") || within(dockerVolumes, dir)
+	system := v1alpha1.CheckDataPath(dir) != nil || project.Within(dir, "/var/log") || project.Within(dir, "/var/lib/docker") || project.Within(dockerVolumes, dir)
 	info, err := os.Stat(dir)
 	switch {
-	case !path.IsAbs(dir) || within(dir, root) || !system && err == nil && info.Mode().IsRegular() && !within(dir, "/etc"):
+	case !path.IsAbs(dir) || project.Within(dir, root) || !system && err == nil && info.Mode().IsRegular() && !project.Within(dir, "/etc"):
 		return fmt.Errorf("%s is not uploaded, because an absolute path refers to the guest: copy it into the project, and use a relative path", dir)
 	case dir == "/etc/localtime" || dir == "/etc/timezone":
 	case path.Base(dir) == "docker.sock":
 		p.warnf("the %s controls Docker; if it updates containers, a move or a restart returns them to their pinned images", user)
-	case system || !writable || within(dir, "/etc") && err == nil && !info.IsDir():
+	case system || !writable || project.Within(dir, "/etc") && err == nil && !info.IsDir():
 		p.warnf("the %s mounts the guest's own %s, which is not backed up", user, dir)
 	default:
 		p.warnf("the %s mounts the guest's own %s, which starts empty, and is backed up", user, dir)
@@ -204,16 +223,12 @@ func (p *Project) placeInGuest(user, dir string, writable bool) error {
 	return nil
 }
 
-func within(dir, parent string) bool {
-	return strings.HasPrefix(dir+"/", strings.TrimSuffix(parent, "/")+"/")
-}
-
 // DataPaths returns the directories to back up. They cover the given ones, whose order they keep.
 func (p *Project) DataPaths(earlier []string) []string {
 	var all []string
 	for _, dir := range slices.Concat(earlier, []string{root, dockerVolumes}, sets.List(p.directories)) {
-		if !slices.ContainsFunc(all, func(outer string) bool { return within(dir, outer) }) {
-			all = append(slices.DeleteFunc(all, func(inner string) bool { return within(inner, dir) }), dir)
+		if !slices.ContainsFunc(all, func(outer string) bool { return project.Within(dir, outer) }) {
+			all = append(slices.DeleteFunc(all, func(inner string) bool { return project.Within(inner, dir) }), dir)
 		}
 	}
 	return all

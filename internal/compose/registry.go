@@ -2,47 +2,79 @@ package compose
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/distribution/reference"
+	"oras.land/oras-go/v2/registry/remote/credentials"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
-// Credentials is the part of Docker's config.json that logs in to registries.
-type Credentials struct {
-	Auths map[string]login `json:"auths,omitempty"`
+// dockerConfig is the part of Docker's config.json that leads to passwords.
+type dockerConfig struct {
+	project.Credentials
+	Store   string            `json:"credsStore"`
+	Helpers map[string]string `json:"credHelpers"`
 }
 
-type login struct {
-	Auth          string `json:"auth,omitempty"`
-	Username      string `json:"username,omitempty"`
-	Password      string `json:"password,omitempty"`
-	IdentityToken string `json:"identitytoken,omitempty"`
-}
-
-// Credentials returns the logins in a config.json that the project's images require. The guest gets no others.
-func (p *Project) Credentials(config []byte) (c Credentials, _ error) {
-	const remedy = "create the file with `docker --config DIRECTORY login REGISTRY`, without a credential helper"
-	if json.Unmarshal(bytes.TrimPrefix(config, []byte("\ufeff")), &c) != nil { // The error could quote a password.
+// Credentials returns the logins that the project's images require from a config.json, or from the credential
+// helpers that it names. The guest gets no others.
+func (p *Project) Credentials(ctx context.Context, content []byte) (project.Credentials, error) {
+	const remedy = "run docker login REGISTRY, and pass ~/.docker/config.json"
+	var config dockerConfig
+	c := project.Credentials{Auths: map[string]project.Login{}}
+	if json.Unmarshal(bytes.TrimPrefix(content, []byte("\ufeff")), &config) != nil { // The error could quote a password.
 		return c, errors.New("it is not Docker's config.json: " + remedy)
 	}
-	maps.DeleteFunc(c.Auths, func(address string, l login) bool {
-		host, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(address, "https://"), "http://"), "/")
-		return l == login{} || !slices.ContainsFunc(p.services, func(s service) bool {
-			return host == reference.Domain(s.image) || host == "index."+reference.Domain(s.image)
-		})
-	})
+	asked := map[string]bool{}
+	for _, s := range p.services {
+		if registry := reference.Domain(s.image); !asked[registry] {
+			asked[registry] = true
+			key, login, err := config.login(ctx, registry)
+			if err != nil {
+				return c, err
+			}
+			if login != (project.Login{}) {
+				c.Auths[key] = login
+			}
+		}
+	}
 	if len(c.Auths) == 0 {
 		return c, errors.New("it has no password for a registry of the project's images: " + remedy)
 	}
 	return c, nil
 }
 
-func (c Credentials) values() (values []string) {
+func (c *dockerConfig) login(ctx context.Context, registry string) (key string, _ project.Login, _ error) {
+	if key, login := c.For(registry); key != "" {
+		return key, login, nil
+	}
+	key = credentials.ServerAddressFromRegistry(registry)
+	helper := cmp.Or(c.Helpers[key], c.Helpers[registry], c.Store)
+	if helper == "" {
+		return key, project.Login{}, nil
+	}
+	found, err := credentials.NewNativeStore(helper).Get(ctx, key)
+	if err != nil || strings.ContainsAny(helper, `/\`) { // A helper's output could contain a password.
+		return "", project.Login{}, fmt.Errorf("docker-credential-%s has no answer for %s: install it on the PATH, and unlock its store", helper, registry)
+	}
+	login := project.Login{IdentityToken: found.RefreshToken}
+	if found.Password != "" {
+		login.Auth = base64.StdEncoding.EncodeToString([]byte(found.Username + ":" + found.Password))
+	}
+	return key, login, nil
+}
+
+// secretValues returns what must not appear in a log.
+func secretValues(c project.Credentials) (values []string) {
 	for _, address := range slices.Sorted(maps.Keys(c.Auths)) {
 		l := c.Auths[address]
 		pair, _ := base64.StdEncoding.DecodeString(l.Auth) // Docker reports an invalid value.

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,7 +16,7 @@ import (
 	"github.com/distribution/reference"
 )
 
-// service is what guest.sh must know about a service.
+// service is what the runner must know about a service.
 type service struct {
 	name     string
 	oneShot  bool
@@ -53,6 +54,8 @@ func (p *Project) translate() error {
 	if err := p.translateResources(); err != nil {
 		return err
 	}
+	p.declared.Secrets, p.declared.Configs = maps.Clone(m.Secrets), maps.Clone(m.Configs)
+	p.warnOfGracePeriods()
 	translated := types.Services{}
 	for _, name := range m.ServiceNames() {
 		config, s, err := p.translateService(m.Services[name])
@@ -74,15 +77,15 @@ func (p *Project) translate() error {
 		}
 	}
 	m.Name, m.Services, m.Extensions = loader.NormalizeProjectName(p.Name), translated, nil
-	return nil
+	p.warnOfPublicPorts()
+	_, err := encode(m)
+	return err
 }
 
 func (p *Project) translateService(c types.ServiceConfig) (types.ServiceConfig, service, error) {
 	s := service{name: c.Name, oneShot: p.isOneShot(&c), replicas: c.GetScale(), platform: c.Platform}
 	var err error
-	switch attribute := newerAttribute(&c); {
-	case attribute != "":
-		return c, s, fmt.Errorf("the guest has Compose 2.26, which does not know %s: remove it", attribute)
+	switch {
 	case c.Image == "":
 		return c, s, errors.New("the guest does not build images: push the image to a registry, and name it in image")
 	case c.PullPolicy == types.PullPolicyBuild || c.PullPolicy == types.PullPolicyNever:
@@ -96,30 +99,35 @@ func (p *Project) translateService(c types.ServiceConfig) (types.ServiceConfig, 
 		return c, s, fmt.Errorf("invalid image %q: use NAME:TAG, and set the variables that it contains", c.Image)
 	}
 	s.image = reference.TagNameOnly(s.image)
-	c.Build, c.Develop, c.PullPolicy = nil, nil, ""
-	if c, err = p.resolveFiles(c); err == nil {
-		err = p.translateMounts(&c, &s)
+	if !slices.Contains([]string{"", types.PullPolicyMissing, types.PullPolicyIfNotPresent}, c.PullPolicy) {
+		p.warnf("the image of the service %s stays pinned despite its pull_policy; to update it, deploy with --pull", c.Name)
 	}
+	c.Build, c.Develop, c.PullPolicy, c.PullRefreshAfter = nil, nil, "", ""
+	boundLog(c.Logging)
+	if c, err = p.resolveFiles(c); err != nil {
+		return c, s, err
+	}
+	if err := p.translateMounts(&c, &s); err != nil {
+		return c, s, err
+	}
+	_, err = encode(&types.Project{Services: types.Services{c.Name: c}})
 	return c, s, err
 }
 
-// newerAttribute names an attribute of a service that Debian 13's Compose rejects, or returns "".
-func newerAttribute(c *types.ServiceConfig) string {
-	used := map[string]bool{
-		"pre_start": len(c.PreStart) > 0, "post_start": len(c.PostStart) > 0, "pre_stop": len(c.PreStop) > 0, "gpus": len(c.Gpus) > 0,
-		"provider": c.Provider != nil, "models": len(c.Models) > 0, "use_api_socket": c.UseAPISocket,
+// boundLog limits a log that Docker would keep for ever. The guest's default driver is local, which has limits.
+func boundLog(l *types.LoggingConfig) {
+	if l == nil || !slices.Contains([]string{"", "local", "json-file"}, l.Driver) {
+		return
 	}
-	for _, network := range c.Networks {
-		if network != nil && (network.GatewayPriority != 0 || network.InterfaceName != "") {
-			return "gw_priority and interface_name"
-		}
+	if l.Options == nil {
+		l.Options = types.Options{}
 	}
-	for _, name := range slices.Sorted(maps.Keys(used)) {
-		if used[name] {
-			return name
-		}
+	if size := l.Options["max-size"]; size == "" && l.Driver == "json-file" || size == "-1" {
+		l.Options["max-size"], l.Options["max-file"] = "10m", cmp.Or(l.Options["max-file"], "3")
 	}
-	return ""
+	if l.Driver != "json-file" && l.Options["max-file"] == "1" { // That driver compresses, which requires a second file.
+		l.Options["compress"] = "false"
+	}
 }
 
 // isOneShot reports whether a service that has exited with code 0 has succeeded. A server that was

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -19,7 +20,7 @@ import (
 )
 
 const (
-	// maxUploadBytes limits the mounted files before compression. It is less than guest.sh compares.
+	// maxUploadBytes limits the mounted files before compression. It is less than the runner compares.
 	maxUploadBytes = 16 << 20
 	// maxID is the highest owner that every guest can represent.
 	maxID = 65535
@@ -29,9 +30,9 @@ const (
 type upload struct {
 	// written is the path as the Compose file has it.
 	written string
-	// local is the absolute path. If it is empty, inline is the content of a file.
+	// local is the absolute path. If it is empty, inline is a file without a name.
 	local  string
-	inline []byte
+	inline entry
 }
 
 // entry is a file, a directory or a link in the archive.
@@ -49,7 +50,8 @@ func file(name string, mode int64, content []byte) entry {
 func (p *Project) read(below string) (entries []entry, size int64, _ error) {
 	u := p.uploads[below]
 	if u.local == "" {
-		return []entry{file("files/"+below, 0o444, u.inline)}, int64(len(u.inline)), nil
+		u.inline.header.Name = "files/" + below
+		return []entry{u.inline}, u.inline.header.Size, nil
 	}
 	start, err := filepath.EvalSymlinks(u.local) // Docker also follows a link at the source.
 	if errors.Is(err, fs.ErrNotExist) {
@@ -97,6 +99,9 @@ func readEntry(name, local string, info fs.FileInfo) (e entry, err error) {
 		return e, err
 	}
 	e.header = tar.Header{Typeflag: h.Typeflag, Name: name, Linkname: h.Linkname, Mode: h.Mode, Size: int64(len(e.content))}
+	if runtime.GOOS == "windows" && !info.IsDir() { // Docker makes every file executable there. MySQL ignores a file that all can write.
+		e.header.Mode = 0o755
+	}
 	if max(h.Uid, h.Gid) <= maxID {
 		e.header.Uid, e.header.Gid = h.Uid, h.Gid
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/compose"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
@@ -34,7 +34,7 @@ func newCompose(f *factory, s Streams) *cobra.Command {
 					return fmt.Errorf("%s is not a Compose project: use kubectl infra exec", g.Deployment.Describe())
 				}
 				out, _ := s.rawOut.(*os.File)
-				return s.raw().runInProject(cmd.Context(), l, isTerminal(s.In) && isTerminal(out), append([]string{"compose"}, args[1:]...)...)
+				return s.raw().runCompose(cmd.Context(), l, isTerminal(s.In) && isTerminal(out), args[1:])
 			})
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras),
@@ -43,9 +43,9 @@ func newCompose(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// runInProject runs a command of compose.Program in a guest.
-func (s Streams) runInProject(ctx context.Context, l *sshLogin, terminal bool, args ...string) error {
-	options, words := []string{"-e", "none", "-T"}, []string{compose.Program}
+// runCompose runs docker compose in a guest's project.
+func (s Streams) runCompose(ctx context.Context, l *sshLogin, terminal bool, args []string) error {
+	options, words := []string{"-e", "none", "-T"}, []string{project.Program, "compose"}
 	if terminal {
 		options[2] = "-t"
 	}

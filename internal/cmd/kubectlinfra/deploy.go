@@ -1,6 +1,7 @@
 package kubectlinfra
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -18,6 +19,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/compose"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
@@ -40,8 +43,9 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 		Short:      "Create or update a guest from a Docker Compose project",
 		Long: "Create or update a guest from a Docker Compose project. The files and the default NAME are found as docker compose finds them. " +
 			"The project goes into the Secret NAME-compose, and the Infra NAME runs it with backups and a check.\n\n" +
-			"An update takes a backup, and then happens in place. Images stay pinned until you change their references or use --pull. " +
-			"If a flag for the guest, the registry or the mounts is omitted, it keeps its value. A new size, host or port moves the project " +
+			"An update pulls the images, shows its plan, takes a backup, and only then changes anything. " +
+			"Images stay pinned until you change their references or use --pull. " +
+			"If a flag for the guest, the profiles, the registry or the mounts is omitted, it keeps its value. A new size, host or port moves the project " +
 			"to a new guest after the update.\n\nIf you press Ctrl-C or --timeout expires, an update that has begun continues.",
 		Example: "  kubectl infra deploy\n  kubectl infra deploy blog -f compose.yaml -f compose.prod.yaml --env-file prod.env --memory 2Gi\n" +
 			"  kubectl infra deploy --pull\n  kubectl infra deploy blog --rollback\n  kubectl infra deploy staging --from blog@latest\n" +
@@ -68,16 +72,16 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&o.Files, "file", "f", nil, "Compose file. You can repeat the flag. Defaults to compose.yaml and its override.")
 	flags.StringArrayVar(&o.EnvFiles, "env-file", nil, "File with the project's variables. You can repeat the flag. Defaults to .env.")
-	flags.StringArrayVar(&o.Profiles, "profile", nil, "Profile whose services also run. You can repeat the flag.")
+	flags.StringArrayVar(&o.Profiles, "profile", nil, `Profile whose services also run. You can repeat the flag. "" selects none.`)
 	flags.StringVar(&o.registryAuth, "registry-auth", "", `Docker's config.json with the passwords for private images. "" removes the passwords.`)
 	flags.StringArrayVar(&o.skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
-	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, and pin the images that it now names.")
+	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, and pin the images that it now names. Without a Compose file, this uses the deployed project.")
 	flags.BoolVar(&o.rollback, "rollback", false, "Return to the last project that worked, with its images.")
 	o.addPlacementFlags(flags)
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, `Published TCP port that anyone can reach, such as 80 or http=8080. The host chooses the public port. You can repeat the flag. "" closes all.`)
 	flags.StringVar(&o.from, "from", "", `Start a new project with the data of a backup: NAME@ID, where ID can be "latest".`)
 	flags.BoolVar(&o.stopFirst, "stop-first", false, "In a move or a restore, end the old guest before the new one starts. Use this if the host has no room for both.")
-	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask before a move. A rollback then keeps the present data.")
+	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask for confirmation. A rollback then keeps the present data.")
 	flags.DurationVar(&o.timeout, "timeout", time.Hour, "How long to wait until the project works.")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
 	flags.StringVarP(&o.output, "output", "o", "", "With --dry-run, print the Secret and the Infra. One of: (json, yaml).")
@@ -117,40 +121,41 @@ type deployment struct {
 	client  *client.Client
 	options *client.DataOptions
 
-	// project is nil in a rollback with a NAME.
-	project *compose.Project
-	stored  *client.Project
-	// bundle and secret are the revision to deploy.
-	bundle *compose.Bundle
-	secret map[string][]byte
+	// project is nil if the revision does not come from local files. deployed is nil if the Secret has no revision.
+	project  *compose.Project
+	stored   *client.Project
+	deployed *compose.Bundle
+	// credentials are those in the Secret.
+	credentials project.Credentials
+
+	update *client.ProjectUpdate
+	// log receives the guest's output. With --quiet, heldLog keeps it for a failure.
+	log     *redact.Writer
+	heldLog bytes.Buffer
 	// backupToRestore is the backup from before the update that a rollback undoes, or "".
 	backupToRestore string
-	// applied is true if the guest has applied the revision in this run. canRollBack is true if an earlier one has worked.
-	applied, canRollBack bool
+	losesVariables  bool
 }
 
 func (r *deployment) run(ctx context.Context) error {
 	if err := r.load(ctx); err != nil {
 		return err
 	}
-	if err := r.connect(ctx); err != nil {
-		return err
-	}
 	wanted, err := r.infra(ctx)
 	if err != nil {
 		return err
 	}
+	r.update = r.newUpdate()
+	defer r.update.Close()
 	if err := r.pack(ctx); err != nil {
-		return err
+		return r.explain(ctx, err)
 	}
+	r.log.Add(compose.Values(r.update.Secret))
 	r.warnOfUnusedPorts(wanted)
-	switch {
-	case r.dryRun != dryRunNone:
+	if r.dryRun != dryRunNone {
 		return r.preview(ctx, wanted)
-	case r.stored.Infra == nil:
-		return r.create(ctx, wanted)
 	}
-	return r.update(ctx, wanted.Declared(client.GuestContract))
+	return r.apply(ctx, wanted)
 }
 
 func (r *deployment) warn(format string, args ...any) {
@@ -161,23 +166,35 @@ func (r *deployment) warn(format string, args ...any) {
 // args returns the arguments that name the project in a suggested command.
 func (r *deployment) args() string { return r.Name + repeatFlags(r.cmd.Flags(), serverFlags...) }
 
+// load reads the local files and the project's objects.
 func (r *deployment) load(ctx context.Context) (err error) {
 	if r.rollback && r.Name != "" {
-		return nil // The local files may be broken or absent.
+		return r.connect(ctx) // The local files may be broken or absent.
 	}
-	r.project, err = compose.Load(ctx, r.Options)
+	o := r.Options
+	o.Deployed = func(name string) (*compose.Bundle, error) {
+		if len(validation.IsDNS1123Label(name)) > 0 {
+			return nil, fmt.Errorf("the project's name %q cannot name a guest: specify another, as in kubectl infra deploy app", name)
+		}
+		r.Name = name
+		err := r.connect(ctx)
+		return r.deployed, err
+	}
+	loaded, err := compose.Load(ctx, o)
 	switch {
-	case r.rollback && err != nil:
+	case r.rollback && r.stored != nil:
+		return nil
+	case r.rollback:
 		return fmt.Errorf("specify the project's name, as in kubectl infra deploy NAME --rollback: %w", err)
+	case errors.Is(err, compose.ErrNoFile) && r.pull && r.Name != "":
+		if err := r.connect(ctx); err != nil || r.stored.Infra != nil && r.deployed != nil {
+			return err
+		}
+		return fmt.Errorf("the project %s has not been deployed, and %w", r.Name, compose.ErrNoFile)
 	case err != nil:
 		return err
-	case len(validation.IsDNS1123Label(r.project.Name)) > 0:
-		return fmt.Errorf("the project's name %q cannot name a guest: specify another, as in kubectl infra deploy app", r.project.Name)
 	}
-	if r.Name = r.project.Name; r.rollback {
-		r.project = nil
-		return nil
-	}
+	r.project = loaded
 	for _, warning := range r.project.Warnings {
 		r.warn("%s", printable.Line(warning))
 	}
@@ -201,6 +218,9 @@ func (r *deployment) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.stored.Secret != nil {
+		r.deployed, r.credentials, _ = compose.FromSecret(r.stored.Secret.Data) // A damaged archive is replaced.
+	}
 	if r.options, err = r.factory.dataOptions(c, r.Streams, r.steps); err != nil {
 		return err
 	}
@@ -216,59 +236,84 @@ func (r *deployment) connect(ctx context.Context) error {
 }
 
 // pack determines the data of the Secret.
-func (r *deployment) pack(ctx context.Context) (err error) {
-	var settings compose.Settings
-	var credentials compose.Credentials
-	if r.stored.Secret != nil {
-		var old *compose.Bundle
-		if old, credentials, err = compose.FromSecret(r.stored.Secret.Data); err == nil { // A damaged archive is replaced.
-			settings = old.Settings
-			if err := r.checkSuccessor(old); err != nil {
-				return err
-			}
+func (r *deployment) pack(ctx context.Context) error {
+	for _, name := range []string{"registry-auth", "skip-mount", "profile", "env-file"} {
+		if r.project == nil && !r.rollback && r.cmd.Flags().Changed(name) {
+			return fmt.Errorf("--%s requires the project's files, but %w", name, compose.ErrNoFile)
 		}
 	}
+	credentials := r.credentials
 	if r.cmd.Flags().Changed("registry-auth") {
-		if credentials, err = r.readCredentials(); err != nil {
+		var err error
+		if credentials, err = r.readCredentials(ctx); err != nil {
 			return fmt.Errorf("--registry-auth %q: %w", r.registryAuth, err)
 		}
 	}
-	if r.pull {
-		settings.Pull = rand.Text()
+	bundle, err := r.bundle(ctx)
+	if err != nil {
+		return err
+	}
+	r.update.Secret = bundle.Secret(credentials)
+	if !r.pull {
+		return nil
+	}
+	r.update.OnlyPull = r.stored.Has(r.update.Secret)
+	if bundle, err = bundle.WithPull(rand.Text()); err != nil {
+		return err
+	}
+	r.update.Secret = bundle.Secret(credentials)
+	return nil
+}
+
+// bundle returns the revision to deploy, with the pins of the deployed one.
+func (r *deployment) bundle(ctx context.Context) (*compose.Bundle, error) {
+	if r.rollback {
+		archive, backup, err := r.update.Previous(ctx)
+		if err != nil {
+			return nil, err
+		}
+		r.backupToRestore = backup
+		return compose.Open(archive)
+	}
+	if r.project == nil {
+		return r.deployed, nil
+	}
+	var settings compose.Settings
+	if r.deployed != nil {
+		if err := r.checkSuccessor(r.deployed); err != nil {
+			return nil, err
+		}
+		settings = r.deployed.Settings
 	}
 	if r.cmd.Flags().Changed("skip-mount") {
 		settings.Skipped = slices.DeleteFunc(r.skipped, func(path string) bool { return path == "" })
 		if i := slices.IndexFunc(settings.Skipped, func(path string) bool { return !r.project.Mounts(path) }); i >= 0 {
-			return fmt.Errorf("--skip-mount %q: the project uploads no such path: write it as the Compose file does", settings.Skipped[i])
+			return nil, fmt.Errorf("--skip-mount %q: the project uploads no such path: write it as the Compose file does", settings.Skipped[i])
 		}
 	}
-	if r.rollback {
-		r.bundle, err = r.previousBundle(ctx)
-	} else {
-		r.bundle, err = r.project.Bundle(settings)
-	}
-	if err == nil {
-		r.secret = r.bundle.Secret(credentials)
-	}
-	return err
+	return r.project.Bundle(settings)
 }
 
 // checkSuccessor refuses a project that would probably replace the deployed one by mistake.
 func (r *deployment) checkSuccessor(old *compose.Bundle) error {
-	list := func(names []string) string { return printable.Truncate(strings.Join(names, ", "), 200) }
-	switch {
-	case r.project == nil:
+	list := func(names []string) string {
+		return printable.Line(printable.Truncate(strings.Join(names, ", "), 1000))
+	}
+	switch lost, all := r.project.LostVariables(old); {
 	case r.cmd.Flags().NArg() == 0 && !r.project.Resembles(old): // Many projects are in a directory with a name such as docker.
 		return fmt.Errorf("the project %s has other services (%s): choose a new name with kubectl infra deploy NAME, "+
 			"or replace them with kubectl infra deploy %[1]s", r.Name, list(old.Services))
-	case len(r.EnvFiles) == 0 && len(r.project.LostVariables(old)) > 0:
+	case all && len(r.EnvFiles) == 0:
 		return fmt.Errorf("the deployed project has values for %s, which are not set now: restore .env, or to do without them, pass an empty file to --env-file",
-			list(r.project.LostVariables(old)))
+			list(lost))
+	case len(lost) > 0:
+		r.losesVariables = true
+		r.warn("the deployed project has values for %s, which now have none, so their defaults apply", list(lost))
 	}
 	return nil
 }
 
-func (r *deployment) readCredentials() (none compose.Credentials, _ error) {
+func (r *deployment) readCredentials(ctx context.Context) (none project.Credentials, _ error) {
 	switch {
 	case r.registryAuth == "":
 		return none, nil
@@ -279,5 +324,5 @@ func (r *deployment) readCredentials() (none compose.Credentials, _ error) {
 	if err != nil {
 		return none, err
 	}
-	return r.project.Credentials(config)
+	return r.project.Credentials(ctx, config)
 }

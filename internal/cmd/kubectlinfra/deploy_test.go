@@ -38,11 +38,13 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	p.refuses(t, "there is no project blog", "deploy blog --rollback")
 	p.refuses(t, `--skip-mount "./data"`, deploy+" --skip-mount ./data")
 	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run=server")...).out, "blog created (server dry run)")
+	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run -o yaml")...).err, "cannot run Docker")
 	require.Empty(t, k.Run(t, "get", "infras,secrets", "-o", "name"))
 
 	apply := func(flags string) *v1alpha1.Infra {
 		r := p.do(t.Context(), strings.Fields(deploy+" --dry-run -o yaml "+flags)...)
 		require.Zero(t, r.code, r.err)
+		require.Contains(t, r.out, `infra.socialweb.computer/credentials: "true"`)
 		k.RunIn(t, r.out, "apply", "-f", "-")
 		return p.get(t, "blog")
 	}

@@ -14,11 +14,12 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/compose"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // projectCheck fails about 45 seconds after a service has.
-var projectCheck = v1alpha1.Check{Exec: &v1alpha1.ExecCheck{Command: []string{compose.Program, "check"}}, PeriodSeconds: 15, TimeoutSeconds: 30}
+var projectCheck = v1alpha1.Check{Exec: &v1alpha1.ExecCheck{Command: []string{project.Program, "check"}}, PeriodSeconds: 15, TimeoutSeconds: 30}
 
 // infra returns the project's Infra with the changes that the flags and the project ask for.
 func (r *deployment) infra(ctx context.Context) (*client.Deployment, error) {
@@ -125,12 +126,25 @@ func (r *deployment) preview(ctx context.Context, wanted *client.Deployment) (er
 		} else {
 			_, err = r.client.Reshape(ctx, r.stored.Guest(), wanted.Declared(client.GuestContract), r.options)
 		}
-		if err := cmp.Or(err, r.client.WriteProjectSecret(ctx, r.stored, r.secret, true)); err != nil {
+		if err != nil {
 			return err
+		}
+		if err := r.client.WriteProjectSecret(ctx, r.stored, r.update.Secret, true); err != nil {
+			return err
+		}
+		if r.stored.Infra != nil {
+			if err := r.update.Preview(ctx); err != nil {
+				return r.explain(ctx, err)
+			}
+		}
+	}
+	if r.client != nil && r.stored.Infra == nil {
+		if err := r.checkHosts(ctx, wanted.Spec.Contracts[0].BidderDIDs); err != nil {
+			r.warn("%v", err)
 		}
 	}
 	if r.output == "" {
-		r.printOutcome(wanted, r.stored.Has(r.secret))
+		r.printOutcome(wanted, r.stored.Has(r.update.Secret), false)
 		return nil
 	}
 	// Routes, approvals and other lists that deploy does not write stay out of the manifest, so that applying it keeps them.
@@ -144,7 +158,7 @@ func (r *deployment) preview(ctx context.Context, wanted *client.Deployment) (er
 	if err != nil {
 		return err
 	}
-	secret := r.stored.SecretWith(r.secret)
+	secret := r.stored.SecretWith(r.update.Secret)
 	if secret.Size() > apivalidation.TotalAnnotationSizeLimitB/2 {
 		r.warn("the Secret may be too large for a client-side apply: use kubectl apply --server-side --force-conflicts")
 	}
@@ -152,14 +166,14 @@ func (r *deployment) preview(ctx context.Context, wanted *client.Deployment) (er
 }
 
 // printOutcome prints the result, and what the user can do next.
-func (r *deployment) printOutcome(d *client.Deployment, sameProject bool) {
+func (r *deployment) printOutcome(d *client.Deployment, sameProject, applied bool) {
 	outcome := "updated"
 	switch {
 	case r.stored.Infra == nil:
 		outcome = "created"
 	case r.rollback:
 		outcome = "rolled back"
-	case sameProject && r.applied:
+	case sameProject && applied:
 		outcome = "started"
 	case sameProject && equality.Semantic.DeepEqual(d.Spec.Contracts, r.stored.Infra.Spec.Contracts):
 		outcome = "unchanged"

@@ -1,0 +1,98 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+// Connect runs a shell command in a guest. Closing the stream ends the command. A read fails if the command has.
+type Connect func(ctx context.Context, g GuestRef, command string) (io.ReadWriteCloser, error)
+
+const (
+	// maxAnswerBytes limits a line from the runner, which can contain an archive.
+	maxAnswerBytes = 4 << 20
+	// maxStartupLines limits what the startup files of the guest's shell may print.
+	maxStartupLines = 1000
+)
+
+// errNoRunner means that the guest's runner is missing, or is older than this client requires.
+var errNoRunner = errors.New("the guest lacks the runner that this plugin requires: upgrade infra-apiserver and infra-controller " +
+	"together with the infra-guest next to them; if they are current, their log says why they cannot install it")
+
+// ProjectError is a result of the runner other than a success. Its message can contain the project's variables.
+type ProjectError struct {
+	Outcome project.Outcome
+	Message string
+}
+
+func (e *ProjectError) Error() string { return e.Message }
+
+// runnerSession is a conversation with the runner of a project.
+type runnerSession struct {
+	io.ReadWriteCloser
+	answers *bufio.Scanner
+}
+
+func openRunner(ctx context.Context, connect Connect, g GuestRef) (*runnerSession, error) {
+	stream, err := connect(ctx, g, project.SessionCommand)
+	if err != nil {
+		return nil, err
+	}
+	s := &runnerSession{stream, bufio.NewScanner(stream)}
+	s.answers.Buffer(nil, maxAnswerBytes)
+	for range maxStartupLines {
+		var greeting project.Answer
+		if greeting, err = s.next(); err != nil {
+			break
+		}
+		if err = errNoRunner; greeting.Version != nil {
+			if *greeting.Version >= project.Version {
+				return s, nil
+			}
+			break
+		}
+	}
+	_ = s.Close() // The first error is the cause.
+	return nil, err
+}
+
+// next returns an empty answer for a line that is not JSON.
+func (s *runnerSession) next() (answer project.Answer, _ error) {
+	if s.answers.Scan() {
+		_ = json.Unmarshal(s.answers.Bytes(), &answer)
+		return answer, nil
+	}
+	if err := s.answers.Err(); err != nil {
+		return answer, fmt.Errorf("the connection to the guest has failed: %w", err)
+	}
+	return answer, errors.New("the connection to the guest has ended")
+}
+
+// ask sends a request, and copies its log. If the outcome is no success, the error is a *ProjectError.
+func (s *runnerSession) ask(q project.Request, log io.Writer) (*project.Result, error) {
+	q.ID = rand.Text()
+	if err := json.NewEncoder(s).Encode(q); err != nil {
+		return nil, fmt.Errorf("the connection to the guest has failed: %w", err)
+	}
+	for {
+		switch answer, err := s.next(); {
+		case err != nil:
+			return nil, err
+		case answer.Request != q.ID:
+		case answer.Result == nil:
+			_, _ = io.WriteString(log, answer.Log) // The update continues without its log.
+		case answer.Result.Outcome != project.Succeeded:
+			return nil, &ProjectError{answer.Result.Outcome, printable.Truncate(answer.Result.Message, 4<<10)}
+		default:
+			return answer.Result, nil
+		}
+	}
+}

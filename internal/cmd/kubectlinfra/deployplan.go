@@ -1,0 +1,58 @@
+package kubectlinfra
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+// maxPlanLines limits each list of a plan, which comes from the guest.
+const maxPlanLines = 200
+
+func planLine(text string) string { return printable.Line(printable.Truncate(text, 1000)) }
+
+// review shows a plan. At a terminal, it asks before data or a variable is left behind.
+func (r *deployment) review(ctx context.Context, plan *project.Plan) error {
+	r.steps.show("")
+	if len(plan.Changes) == 0 {
+		fmt.Fprintln(r.hints(), "Plan: no container is recreated")
+	} else {
+		fmt.Fprintln(r.hints(), "Plan:")
+	}
+	for _, change := range plan.Changes[:min(len(plan.Changes), maxPlanLines)] {
+		fmt.Fprintln(r.hints(), " ", planLine(describeChange(change)))
+	}
+	for _, warnings := range [][]string{plan.Warnings, plan.LeftBehind} {
+		for _, warning := range warnings[:min(len(warnings), maxPlanLines)] {
+			r.warn("%s", planLine(warning))
+		}
+	}
+	if len(plan.LeftBehind) == 0 && !r.losesVariables || r.yes || r.dryRun != dryRunNone || !isTerminal(r.In) {
+		return nil
+	}
+	return r.askToContinue(ctx, "the project keeps running as it is")
+}
+
+func describeChange(c project.Change) string {
+	var reasons []string
+	switch {
+	case c.OldImage != "":
+		reasons = append(reasons, "image "+c.OldImage+" -> "+c.NewImage)
+	case c.NewImage != "":
+		reasons = append(reasons, "image "+c.NewImage)
+	case c.Dependency != "":
+		reasons = append(reasons, "depends on "+c.Dependency)
+	}
+	for _, list := range []struct {
+		title string
+		names []string
+	}{{"variables ", c.Variables}, {"attributes ", c.Attributes}, {"files ", c.Files}} {
+		if len(list.names) > 0 {
+			reasons = append(reasons, list.title+strings.Join(list.names, ", "))
+		}
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%-8s %s: %s", c.Action, c.Service, strings.Join(reasons, "; ")), ": ")
+}
