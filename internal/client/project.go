@@ -26,7 +26,7 @@ import (
 const LabelProject = "socialweb.computer/compose-project"
 
 // labelCredentials selects the Secrets that the server may read behind kcp.
-const labelCredentials = "infra.socialweb.computer/credentials" //nolint:gosec // it is only a name
+const labelCredentials = "infra.socialweb.computer/credentials"
 
 // IsProject reports whether `kubectl infra deploy` has created the deployment.
 func (d *Deployment) IsProject() bool { return d.Meta.Labels[LabelProject] == "true" }

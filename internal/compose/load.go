@@ -93,11 +93,14 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	if err := p.checkProfiles(); err != nil {
 		return nil, p.inSource(err)
 	}
-	return p, p.inSource(p.translate())
+	if err := p.translate(); err != nil {
+		return nil, p.inSource(err)
+	}
+	return p, nil
 }
 
 func (p *Project) inSource(err error) error {
-	if err == nil || p.source == "" {
+	if p.source == "" {
 		return err
 	}
 	return fmt.Errorf("%s: %w", p.source, err)

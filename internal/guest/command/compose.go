@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
@@ -40,7 +41,7 @@ var waitCodes = map[project.Outcome]int{
 func runProject(s streams, args []string) (int, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	r, padded := runner.New(), append(args[:len(args):len(args)], "", "")
+	r, padded := runner.New(), slices.Concat(args, []string{"", ""})
 	switch name, argument := padded[0], padded[1]; name {
 	case "check":
 		warnings, err := runner.CheckOnly().Check(ctx, argument)

@@ -131,6 +131,13 @@ func (c *Client) Session(ctx context.Context) (string, error) {
 	return fmt.Sprint(info.ModTime().UnixNano()), nil
 }
 
+// LimitsCPU reports whether Docker can limit a container's CPU time. It cannot in a container on a host with cgroup v1.
+func (c *Client) LimitsCPU(ctx context.Context) (bool, error) {
+	var info struct{ CPUCfsQuota bool }
+	err := c.get(ctx, "/info", &info)
+	return info.CPUCfsQuota, err
+}
+
 // Containers returns all containers of a project.
 func (c *Client) Containers(ctx context.Context, project string) ([]Container, error) {
 	var listed []struct{ ID string }

@@ -38,7 +38,10 @@ type Container struct {
 		ExitCode  int
 		StartedAt time.Time
 		// Health.Status is empty if the container has no health check, or has never started.
-		Health struct{ Status string }
+		Health struct {
+			Status string
+			Log    []struct{ Output string }
+		}
 	}
 	Config struct {
 		Image  string

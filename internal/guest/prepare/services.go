@@ -44,8 +44,8 @@ func StopServices(ctx context.Context) error {
 // StopProject stops a Compose project, if the guest has one. It must stop before Docker does, which would
 // ignore the dependencies of its services.
 func StopProject(ctx context.Context) error {
-	if _, err := os.Lstat(project.Program); err != nil {
-		return nil //nolint:nilerr // the guest has no project
+	if _, err := os.Lstat(project.Program); errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, project.StopTimeout)
 	defer cancel()

@@ -93,6 +93,7 @@ const (
 	Add      Action = "add"
 	Recreate Action = "recreate"
 	Remove   Action = "remove"
+	Scale    Action = "scale"
 	// Run means that a migration runs again in its container.
 	Run Action = "run"
 )

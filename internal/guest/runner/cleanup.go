@@ -49,6 +49,17 @@ func (r *Runner) cleanUp(ctx context.Context) error {
 	return r.removeSavedImages(pins)
 }
 
+// forgetExpired deletes only revisions, so that the images of a staging that has failed need no second pull.
+func (r *Runner) forgetExpired() {
+	if r.fenced() {
+		return
+	}
+	if unlock, _ := r.tryLock(imagesLock, unix.LOCK_EX); unlock != nil {
+		defer unlock()
+		_, _ = r.forgetRevisions() // The cleanup reports the error.
+	}
+}
+
 // forgetRevisions returns the pins of the revisions that remain.
 func (r *Runner) forgetRevisions() (pins []string, _ error) {
 	wanted := []string{r.revisionOf(active), r.revisionOf(good), r.revisionOf(previous)}

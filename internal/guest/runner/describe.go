@@ -15,8 +15,8 @@ import (
 // facts is what a plan must know about the guest.
 type facts struct {
 	volumes []docker.Volume
-	// replaced says for the key of an upload whether the update copies it.
-	replaced map[string]bool
+	// uploads has the state of each upload by its key.
+	uploads map[string]uploadState
 	// hasData says for the name of an abandoned place whether a service has written to it.
 	hasData map[string]bool
 }
@@ -34,6 +34,11 @@ func describe(old, v *revision, f facts) (*project.Plan, error) {
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("the volume %s has data, so its driver and driver_opts do not apply", key))
 		case state == volumeMatches && !maps.Equal(old.Volumes[key].Labels, wanted.Labels) && old.id != "":
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("the volume %s keeps its labels, because Docker cannot change them", key))
+		}
+	}
+	for _, u := range v.uploads {
+		if f.uploads[u.key] == uploadIsData {
+			plan.Warnings = append(plan.Warnings, v.dataWarning(u))
 		}
 	}
 	for _, place := range abandoned(old, v) {
@@ -59,6 +64,8 @@ func changes(old, v *revision, f facts) (list []project.Change) {
 		case old.service(s.name) == nil || slices.Contains(recreated, s.name):
 		case dependents[s.name] != "":
 			list = append(list, project.Change{Service: s.name, Action: project.Recreate, Dependency: dependents[s.name]})
+		case s.replicas != old.service(s.name).replicas:
+			list = append(list, project.Change{Service: s.name, Action: project.Scale})
 		case s.migration && old.id != v.id:
 			list = append(list, project.Change{Service: s.name, Action: project.Run})
 		}
@@ -86,7 +93,7 @@ func compare(old, v *revision, before, s *service, f facts) project.Change {
 	c.Variables = differingKeys(was, is)
 	c.Attributes = differingKeys(old.effective(before), v.effective(s))
 	for _, u := range v.uploads {
-		if f.replaced[u.key] && slices.Contains(s.uploads, u.key) {
+		if f.uploads[u.key] == uploadOutdated && slices.Contains(s.uploads, u.key) {
 			c.Files = append(c.Files, u.path)
 		}
 	}
@@ -109,6 +116,12 @@ func (v *revision) effective(s *service) map[string]any {
 	attributes := maps.Clone(s.attributes)
 	delete(attributes, "image")
 	delete(attributes, "environment")
+	delete(attributes, "scale")
+	deploy, _ := s.attributes["deploy"].(map[string]any)
+	for _, key := range []string{"resources", "restart_policy", "labels"} {
+		attributes["deploy."+key] = deploy[key]
+	}
+	delete(attributes, "deploy")
 	add := func(attribute string, resource any) { attributes[attribute] = []any{attributes[attribute], resource} }
 	for _, m := range s.Volumes {
 		resource := v.Volumes[m.Source]

@@ -60,6 +60,8 @@ func (d *fakeDocker) Session(context.Context) (string, error) {
 	return fmt.Sprint(d.session), d.call(false, func() error { return nil })
 }
 
+func (*fakeDocker) LimitsCPU(context.Context) (bool, error) { return false, nil }
+
 func (*fakeDocker) Events(ctx context.Context, _ func(docker.Event)) error {
 	<-ctx.Done()
 	return ctx.Err()
@@ -187,6 +189,10 @@ func (d *fakeDocker) Compose(_ context.Context, _ io.Writer, args ...string) err
 		}
 		for _, group := range slices.Backward(project.StopOrder(order)) {
 			for _, name := range group {
+				wanted := "/" + v.service(name).ContainerName
+				if slices.ContainsFunc(d.containers, func(c *fakeContainer) bool { return c.Name == wanted && wanted != "/" && c.Service() != name }) {
+					return errors.New("the container name is already in use")
+				}
 				if d.converge(v, v.service(name), l.Services[name], v.dependents(recreated)[name] != "") {
 					recreated = append(recreated, name)
 				}
@@ -232,7 +238,7 @@ func (d *fakeDocker) converge(v *revision, s *service, locked lockedService, for
 	c := &fakeContainer{service: s, revision: v.id, hash: hash}
 	c.ID, c.State.Status, c.HostConfig.RestartPolicy.Name = fmt.Sprint(d.serial), docker.Created, s.Restart
 	c.Config.Image, c.Config.Labels = locked.Image, map[string]string{docker.LabelProject: v.name, docker.LabelService: s.name}
-	c.NetworkSettings.Networks = map[string]struct{}{"default": {}}
+	c.Name, c.NetworkSettings.Networks = "/"+s.ContainerName, map[string]struct{}{"default": {}}
 	for _, m := range s.mounts {
 		c.Mounts = append(c.Mounts, docker.Mount{Name: m.volume, Source: m.path, Destination: m.target, RW: m.writable})
 	}

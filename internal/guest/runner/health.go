@@ -3,6 +3,7 @@ package runner
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
@@ -59,6 +60,9 @@ func (w *world) judge(s *service) finding {
 	case len(containers) < s.replicas:
 		return finding{s.name, failed, fmt.Sprintf("has %d of %d containers", len(containers), s.replicas)}
 	}
+	if len(containersOf(s, detached(w.revision, w.containers))) > 0 {
+		return finding{s.name, failed, "has lost its network, because the service " + strings.TrimPrefix(s.NetworkMode, "service:") + " has restarted"}
+	}
 	worst := finding{service: s.name}
 	if m.State == migrationStarted {
 		worst = finding{s.name, starting, "is still running"}
@@ -97,6 +101,23 @@ func judgeContainer(s *service, c *docker.Container, now time.Time) (severity, s
 		return starting, "has just restarted"
 	}
 	return works, ""
+}
+
+// detached returns the running containers that have joined the network of a container which has restarted since.
+// Docker leaves them without a network.
+func detached(v *revision, all []docker.Container) (list []docker.Container) {
+	for _, s := range v.services {
+		name, joins := strings.CutPrefix(s.NetworkMode, "service:")
+		for _, c := range containersOf(s, all) {
+			newer := func(other docker.Container) bool {
+				return other.Service() == name && !other.OneOff() && other.State.StartedAt.After(c.State.StartedAt)
+			}
+			if joins && !s.migration && !c.Idle() && slices.ContainsFunc(all, newer) {
+				list = append(list, c)
+			}
+		}
+	}
+	return list
 }
 
 // problems returns the findings about the services that do not work.

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -17,7 +16,8 @@ type migrations map[string]migration
 type migration struct {
 	State    migrationState `json:"state"`
 	ExitCode int            `json:"exitCode,omitempty"`
-	// Container and Before are the container that was started, and the time of its start before this one.
+	// Container is the container that was started. Before is its last start that the state accounts for, so a later
+	// one is either the start that the runner has asked for, or the user's.
 	Container string    `json:"container,omitempty"`
 	Before    time.Time `json:"before,omitzero"`
 }
@@ -51,39 +51,54 @@ func migrationsOf(v *revision) (migrations, error) {
 // one, an exit code says nothing, because the outage may have caused the exit.
 func updateMigrations(v *revision, stored migrations, all []docker.Container, afterOutage bool, now time.Time) migrations {
 	updated := migrations{}
-	maps.Copy(updated, stored)
 	for _, s := range v.services {
-		containers, m := containersOf(s, all), stored[s.name]
-		if !s.migration || m.concluded() {
+		if !s.migration {
 			continue
 		}
-		running := slices.IndexFunc(containers, func(c docker.Container) bool { return !c.Idle() })
-		own := slices.IndexFunc(containers, func(c docker.Container) bool { return c.ID == m.Container })
+		containers, m := containersOf(s, all), stored[s.name]
 		switch {
-		case running >= 0:
-			if m.State == "" || own < 0 {
-				m = migration{State: migrationStarted, Container: containers[running].ID}
-			}
-			if !s.awaited && now.Sub(containers[running].State.StartedAt) >= endlessAfter {
-				m.State = migrationEndless
-			}
-		case stored == nil && len(containers) > 0 && containers[0].State.Status == docker.Exited:
+		case len(containers) == 0:
+		case stored == nil && containers[0].State.Status == docker.Exited: // The script has run it.
 			m = concludeMigration(containers)
-		case m.State == "":
-		case m.State == migrationEndless && (afterOutage || own < 0):
-			m.Container = ""
-		case afterOutage || own < 0:
-			m = migration{State: migrationInterrupted}
-		case containers[own].State.StartedAt.Equal(m.Before): // The start has failed, so nothing has run.
-			m = migration{}
-		default:
-			m = concludeMigration(containers)
+		case m.concluded() && !afterOutage && containers[0].State.StartedAt.After(m.Before): // The user has run it by hand.
+			m = migration{State: migrationStarted, Container: containers[0].ID}
 		}
-		if updated[s.name] = m; m.State == "" {
-			delete(updated, s.name)
+		if !m.concluded() {
+			m = m.follow(s, containers, afterOutage, now)
+		}
+		if m.concluded() && len(containers) > 0 {
+			m.Before = containers[0].State.StartedAt
+		}
+		if m.State != "" {
+			updated[s.name] = m
 		}
 	}
 	return updated
+}
+
+// follow returns the next state of a migration that has not concluded.
+func (m migration) follow(s *service, containers []docker.Container, afterOutage bool, now time.Time) migration {
+	running := slices.IndexFunc(containers, func(c docker.Container) bool { return !c.Idle() })
+	own := slices.IndexFunc(containers, func(c docker.Container) bool { return c.ID == m.Container })
+	switch {
+	case running >= 0:
+		if m.State == "" || own < 0 {
+			m = migration{State: migrationStarted, Container: containers[running].ID}
+		}
+		if !s.awaited && now.Sub(containers[running].State.StartedAt) >= endlessAfter {
+			m.State = migrationEndless
+		}
+		return m
+	case m.State == "":
+		return m
+	case m.State == migrationEndless && (afterOutage || own < 0):
+		return migration{State: migrationEndless}
+	case afterOutage || own < 0:
+		return migration{State: migrationInterrupted}
+	case containers[own].State.StartedAt.Equal(m.Before): // The start has failed, so nothing has run.
+		return migration{}
+	}
+	return concludeMigration(containers)
 }
 
 func concludeMigration(containers []docker.Container) migration {

@@ -67,7 +67,10 @@ func planSwitch(old, v *revision, o observed) (r removals) {
 	var outdated []string
 	for i := range o.containers {
 		c := &o.containers[i]
-		if s := v.service(c.Service()); s != nil && !c.OneOff() && (r.affects(c) || !hasMounts(c, s)) {
+		takesName := func(other *service) bool {
+			return other.name != c.Service() && other.ContainerName != "" && "/"+other.ContainerName == c.Name
+		}
+		if s := v.service(c.Service()); s != nil && !c.OneOff() && (r.affects(c) || !hasMounts(c, s) || slices.ContainsFunc(v.services, takesName)) {
 			outdated = append(outdated, s.name)
 		}
 	}

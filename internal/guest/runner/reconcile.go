@@ -39,8 +39,12 @@ func (r *Runner) reconcile(ctx context.Context, stops []docker.Event) (time.Dura
 		return dockerInterval, r.saveStatus(a)
 	}
 	if session == a.Session && (a.Phase == phaseStarting || a.Phase == phaseDone) {
-		if _, err := r.record(ctx, a, stops, false); err != nil {
+		w, err := r.record(ctx, a, stops, false)
+		if err != nil {
 			return 0, err
+		}
+		if a.Outcome == project.Succeeded && len(detached(w.revision, w.containers)) > 0 { // The retry restarts them.
+			r.conclude(a, project.Failed, join(w.problems()))
 		}
 	}
 	if next := nextAttempt(a, secret.ID(), session, r.requests(), r.now()); next != nil {
@@ -126,7 +130,9 @@ func (r *Runner) conclude(a *attempt, outcome project.Outcome, message string) {
 func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Secret, log io.Writer) error {
 	plan, err := r.stage(ctx, secret, log)
 	if err == nil {
-		if !a.Deploy { // A deploy has shown them with its plan.
+		if a.Deploy { // It has shown the plan.
+			a.Shown = plan.Warnings
+		} else {
 			warn(log, plan.LeftBehind)
 		}
 		a.Phase, a.Revision = phaseSwitching, a.Secret.Revision
@@ -166,7 +172,7 @@ func (r *Runner) switchingPhase(ctx context.Context, a *attempt, log io.Writer) 
 	if a.Warnings, err = r.switchTo(ctx, a.Revision, log); err != nil {
 		return err
 	}
-	warn(log, a.Warnings)
+	warn(log, slices.DeleteFunc(slices.Clone(a.Warnings), func(warning string) bool { return slices.Contains(a.Shown, warning) }))
 	a.Phase, a.CreatedAt, a.ProgressAt = phaseStarting, r.now(), r.now()
 	return nil
 }
@@ -182,7 +188,7 @@ func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (
 	case len(plan.start) > 0:
 		return 0, r.start(ctx, w, a, plan.start, log)
 	case plan.outcome == project.Failed:
-		r.showLogs(ctx, w.revision, plan.problems, log)
+		r.showLogs(ctx, w, plan.problems, log)
 		return 0, errors.New(join(plan.problems))
 	case plan.outcome == project.Succeeded:
 		warn(log, w.endless())
@@ -237,12 +243,17 @@ func (r *Runner) start(ctx context.Context, w *world, a *attempt, containers []d
 
 var colors = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]")
 
-// showLogs adds the last lines of the services that do not work to the log.
-func (r *Runner) showLogs(ctx context.Context, v *revision, problems []finding, log io.Writer) {
+// showLogs adds the last lines of the services that do not work to the log, and those of their health checks.
+func (r *Runner) showLogs(ctx context.Context, w *world, problems []finding, log io.Writer) {
 	const maxBytes = 16 << 10
 	for _, problem := range problems {
 		var output bytes.Buffer
-		_ = r.docker.Compose(ctx, &output, v.composeArgs("logs", "--no-color", "--tail", "20", "--", problem.service)...) // The output says why.
+		_ = r.docker.Compose(ctx, &output, w.composeArgs("logs", "--no-color", "--tail", "20", "--", problem.service)...) // The output says why.
+		for _, c := range containersOf(w.service(problem.service), w.containers) {
+			if health := c.State.Health; health.Status == docker.Unhealthy && len(health.Log) > 0 {
+				fmt.Fprintf(&output, "The health check of %s has printed: %s\n", problem.service, strings.TrimSpace(health.Log[len(health.Log)-1].Output))
+			}
+		}
 		lines := colors.ReplaceAllString(output.String(), "")
 		fmt.Fprint(log, lines[max(len(lines)-maxBytes, 0):])
 	}

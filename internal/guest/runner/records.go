@@ -78,7 +78,7 @@ func (r *Runner) Stop(ctx context.Context) error {
 	a.Phase = phaseStopped
 	saved := r.saveStatus(a)
 	if err != nil {
-		return saved //nolint:nilerr // without Docker, no container runs
+		return saved // Without Docker, no container runs.
 	}
 	w, err := r.record(ctx, a, nil, outage)
 	if err != nil {

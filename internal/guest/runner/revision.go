@@ -72,10 +72,16 @@ type service struct {
 
 // definition has the attributes that the runner interprets.
 type definition struct {
-	Restart   string
-	DependsOn map[string]dependency `json:"depends_on"`
-	Networks  map[string]any
-	Volumes   []struct {
+	CPUs   any
+	Deploy struct {
+		Resources struct{ Limits struct{ CPUs any } }
+	}
+	Restart       string
+	ContainerName string                `json:"container_name"`
+	NetworkMode   string                `json:"network_mode"`
+	DependsOn     map[string]dependency `json:"depends_on"`
+	Networks      map[string]any
+	Volumes       []struct {
 		Type, Source, Target string
 		ReadOnly             bool `json:"read_only"`
 	}
@@ -172,7 +178,10 @@ func loadRevision(id, dir string) (*revision, error) {
 		s.awaited = slices.ContainsFunc(v.services, func(other *service) bool { return other.DependsOn[s.name].Condition == whenCompleted })
 		s.migration = s.awaited || s.oneShot && s.Restart == "no"
 	}
-	return v, v.loadLock()
+	if err := v.loadLock(); err != nil {
+		return nil, err
+	}
+	return v, nil
 }
 
 func (v *revision) declaredMounts(s *service) (mounts []mount) {

@@ -96,6 +96,16 @@ func TestOnlyADeployRepeatsAMigration(t *testing.T) {
 	assert.Equal(t, 1, g.runs["migrate"])
 }
 
+func TestMigrationThatTheUserRepeatsCounts(t *testing.T) {
+	g := deployed(t)
+	g.deploy(application("app:2", fails, "first"), project.Failed)
+	c := g.container("migrate")
+	c.service.attributes["command"] = succeeds
+	g.d.run(c)
+	g.pass(30)
+	g.requireGreen()
+}
+
 func TestInterruptedMigrationHasNotSucceeded(t *testing.T) {
 	g := deployed(t)
 	_, err := g.beginDeploy(application("app:2", "exit 0 30", "first").secret())
@@ -222,7 +232,7 @@ func TestFingerprintIsThatOfTheScript(t *testing.T) {
 	}
 	require.NoError(t, os.Symlink("a/c", g.site("link")))
 	v := &revision{uploads: []upload{{path: "project/site"}, {path: "project/site/inner"}}}
-	sum, err := fingerprint(g.path(project.Root), v, v.uploads[0])
+	sum, err := fingerprint(g.path(project.Root), v, v.uploads[0], nil)
 	require.NoError(t, err)
 	assert.Equal(t, "219e639073fed870c307a603b61315b7a18c1e70de5c8e7e35c4b90d8b1503e8", sum)
 }
@@ -281,8 +291,9 @@ func TestStagedRevisionLastsAnHour(t *testing.T) {
 	require.NoError(t, g.cleanUp(t.Context()))
 	assert.DirExists(t, g.state(staged.ID().Revision))
 	g.now = g.now.Add(stagedLifetime)
-	require.NoError(t, g.cleanUp(t.Context()))
+	g.forgetExpired()
 	assert.NoDirExists(t, g.state(staged.ID().Revision))
+	require.NoError(t, g.cleanUp(t.Context()))
 	assert.Len(t, g.d.images, 2)
 
 	g.fenced = func() bool { return true }
@@ -296,4 +307,55 @@ func TestArchiveCannotLeaveItsDirectory(t *testing.T) {
 	p.files["../../../../escaped"] = "text"
 	_, err := newGuest(t).beginDeploy(p.secret())
 	require.ErrorContains(t, err, "escapes")
+}
+
+func TestMountPointIsNotData(t *testing.T) {
+	g := deployed(t)
+	g.put(g.site("mounted.conf"), "")
+	g.deploy(application("app:1", succeeds, "second"), project.Succeeded)
+	g.deploy(application("app:1", succeeds, "third"), project.Succeeded)
+	assert.Equal(t, "third", text(g.site("index")))
+	assert.FileExists(t, g.site("mounted.conf"))
+}
+
+func TestUploadOfAnotherMountIsNotData(t *testing.T) {
+	g := deployed(t)
+	require.NoError(t, os.Remove(g.state("mounts", "key"))) // The earlier revision had mounted each file by itself.
+	g.deploy(application("app:1", succeeds, "second"), project.Succeeded)
+	assert.Equal(t, "second", text(g.site("index")))
+}
+
+func TestPlanWarnsOfDataWithoutAdvisingToDeleteAnotherMount(t *testing.T) {
+	g := deployed(t)
+	g.put(g.site("photo"), "saved")
+	assert.Regexp(t, "site has changed in the guest", g.deploy(application("app:1", succeeds, "second"), project.Succeeded).Warnings)
+	v := &revision{uploads: []upload{{path: "project"}, {path: "project/db"}}}
+	assert.Contains(t, v.dataWarning(v.uploads[0]), "remove its files in the guest except for /srv/compose/project/db,")
+}
+
+func TestContainerNameCanMoveToAnotherService(t *testing.T) {
+	t.Parallel()
+	g := newGuest(t)
+	g.deploy(services(`one: {image: "app:1", container_name: blue}, two: {image: "app:1", container_name: green}`), project.Succeeded)
+	g.deploy(services(`one: {image: "app:1", container_name: green}, two: {image: "app:1", container_name: blue}`), project.Succeeded)
+}
+
+func TestServiceRejoinsTheNetworkOfOneThatHasRestarted(t *testing.T) {
+	t.Parallel()
+	g := newGuest(t)
+	g.deploy(services(`vpn: {image: "app:1"}, web: {image: "app:1", network_mode: "service:vpn", depends_on: {vpn: {}}}`), project.Succeeded)
+	g.history = nil
+	g.d.run(g.container("vpn"))
+	g.requireRed("web has lost its network, because the service vpn has restarted")
+	g.pass(20)
+	g.requireGreen()
+	assert.Equal(t, []string{"stop web", "start web"}, g.history)
+}
+
+func TestLimitThatDockerRefusesIsFoundInStaging(t *testing.T) {
+	t.Parallel()
+	for _, limit := range []string{"cpus: 0.5", "deploy: {resources: {limits: {cpus: 1}}}"} {
+		_, err := newGuest(t).beginDeploy(services(`web: {image: "app:1", ` + limit + "}").secret())
+		require.ErrorContains(t, err, "the service web has a limit in cpus")
+	}
 }

@@ -15,6 +15,7 @@ import (
 // engine is [docker.Client].
 type engine interface {
 	Session(ctx context.Context) (string, error)
+	LimitsCPU(ctx context.Context) (bool, error)
 	Events(ctx context.Context, handle func(docker.Event)) error
 	Compose(ctx context.Context, output io.Writer, args ...string) error
 

@@ -85,7 +85,7 @@ func (r *Runner) receiveImage(archive *tar.Reader, dir string) (savedImage, erro
 		case header.Typeflag == tar.TypeReg && path.Dir(header.Name) == blobsDir && !exists(r.state(imagesDir, header.Name)):
 			var file *os.File
 			if file, err = os.Create(filepath.Join(dir, path.Base(header.Name))); err == nil {
-				_, err = io.Copy(file, archive) //nolint:gosec // the archive is not compressed
+				_, err = io.Copy(file, archive)
 				err = errors.Join(err, file.Close())
 			}
 		}

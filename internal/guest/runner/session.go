@@ -49,6 +49,9 @@ func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error
 	s := &session{Runner: r}
 	for q := range requests {
 		result, err := s.handle(ctx, &q, answerLog{answers, q.ID})
+		if diskFull(err) {
+			err = fmt.Errorf("the guest's disk is full, and kubectl infra status NAME shows the remedy: %w", err)
+		}
 		if err != nil {
 			result = project.Result{Outcome: project.Refused, Message: err.Error()}
 		} else if result.Outcome == "" {
@@ -68,6 +71,7 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 	case project.Preview:
 		result.Plan, err = s.preview(ctx, q.Secret, log)
 	case project.Stage:
+		s.forgetExpired()
 		result.Plan, err = s.stage(ctx, q.Secret, log)
 	case project.Expect:
 		return s.expect(ctx, q)

@@ -80,6 +80,9 @@ func (r *Runner) open(ctx context.Context, archive []byte, log io.Writer) (v *re
 		v, err = loadRevision(id, dir)
 	}
 	if err == nil {
+		err = r.checkLimits(ctx, v)
+	}
+	if err == nil {
 		err = r.inheritPins(v)
 	}
 	if err != nil {
@@ -97,6 +100,18 @@ func (r *Runner) unpackValid(ctx context.Context, archive []byte, dir string, lo
 		return fmt.Errorf("the guest's Compose does not accept the project: %w", err)
 	}
 	return nil
+}
+
+// checkLimits refuses a limit with which Docker would not create a container. It ignores the others with a warning.
+func (r *Runner) checkLimits(ctx context.Context, v *revision) error {
+	i := slices.IndexFunc(v.services, func(s *service) bool { return s.CPUs != nil || s.Deploy.Resources.Limits.CPUs != nil })
+	if i < 0 {
+		return nil
+	}
+	if possible, err := r.docker.LimitsCPU(ctx); possible || err != nil {
+		return err
+	}
+	return fmt.Errorf("the service %s has a limit in cpus, which requires a host with cgroup v2: remove it, or move the project", v.services[i].name)
 }
 
 // inheritPins gives each image the pin that it had before, unless the user has asked for new ones.
@@ -274,16 +289,16 @@ func (r *Runner) plan(ctx context.Context, v *revision) (*project.Plan, error) {
 	if err := r.addImageVolumes(ctx, v, old); err != nil {
 		return nil, err
 	}
-	f := facts{replaced: map[string]bool{}, hasData: map[string]bool{}}
+	f := facts{uploads: map[string]uploadState{}, hasData: map[string]bool{}}
 	if f.volumes, err = r.docker.Volumes(ctx); err != nil {
 		return nil, err
 	}
 	for _, u := range v.uploads {
-		state, err := r.inspectUpload(v, u)
+		state, err := r.inspectUpload(old, v, u)
 		if err != nil {
 			return nil, err
 		}
-		f.replaced[u.key] = state == uploadOutdated
+		f.uploads[u.key] = state
 	}
 	for _, place := range abandoned(old, v) {
 		f.hasData[place.name()] = r.hasData(old, place, f.volumes)
@@ -306,7 +321,7 @@ func (r *Runner) hasData(v *revision, place dataPlace, volumes []docker.Volume) 
 	}
 	for _, u := range v.uploads {
 		if record := r.uploadRecord(u); project.Root+"/"+u.path == dir {
-			now, err := fingerprint(r.path(project.Root), v, u)
+			now, err := fingerprint(r.path(project.Root), v, u, v.isMountPoint)
 			return err != nil || now != record.fingerprint && now != project.Digest(nil)
 		}
 	}

@@ -91,7 +91,7 @@ func (r *Runner) removeOutdated(ctx context.Context, old, v *revision, log io.Wr
 		return err
 	}
 	plan := planSwitch(old, v, o)
-	if err := r.stop(ctx, old, plan.containers); err != nil {
+	if err := r.stop(ctx, old, slices.Concat(plan.containers, detached(old, o.containers))); err != nil {
 		return err
 	}
 	for i := range plan.containers {
@@ -130,14 +130,15 @@ func (r *Runner) activate(v *revision) error {
 	return r.remove(v.file(stagedFile))
 }
 
-// foreignVolume matches Compose's advice against the volumes that a clone has received.
-var foreignVolume = regexp.MustCompile(`(?m)^.*but was created for project.*\n`)
+// routineOutput matches Compose's progress, and its advice against the volumes that a clone has received.
+var routineOutput = regexp.MustCompile(`(?m)^( (Container|Network|Volume) \S+  \w+|.*but was created for project.*)\n`)
 
 // create lets Compose create the containers, and adjusts them in ways that Compose does not notice.
 func (r *Runner) create(ctx context.Context, v *revision, log io.Writer) error {
 	var output bytes.Buffer
-	if err := r.docker.Compose(ctx, &output, v.composeArgs("create", "--pull", "never")...); err != nil {
-		fmt.Fprint(log, foreignVolume.ReplaceAllString(output.String(), ""))
+	err := r.docker.Compose(ctx, &output, v.composeArgs("create", "--pull", "never")...)
+	fmt.Fprint(log, routineOutput.ReplaceAllString(output.String(), ""))
+	if err != nil {
 		return err
 	}
 	containers, err := r.docker.Containers(ctx, v.name)

@@ -45,7 +45,7 @@ const (
 	uploadIsData
 )
 
-func (f files) inspectUpload(v *revision, u upload) (uploadState, error) {
+func (f files) inspectUpload(old, v *revision, u upload) (uploadState, error) {
 	record := f.uploadRecord(u)
 	switch {
 	case u.digest == noUpload:
@@ -55,15 +55,45 @@ func (f files) inspectUpload(v *revision, u upload) (uploadState, error) {
 	case record.digest == u.digest:
 		return uploadCurrent, nil
 	}
-	now, err := fingerprint(f.path(project.Root), v, u)
-	if err != nil || now == record.fingerprint {
-		return uploadOutdated, err
+	// The files are no data if there are none, or if they come from an upload, even from that of another mount.
+	harmless := []string{project.Digest(nil), record.fingerprint}
+	for _, source := range []*revision{old, v} {
+		if source.id != "" {
+			sum, err := fingerprint(source.file("files"), v, u, nil)
+			if err != nil {
+				return uploadIsData, err
+			}
+			harmless = append(harmless, sum)
+		}
 	}
-	wanted, err := fingerprint(v.file("files"), v, u)
-	if now == wanted {
-		return uploadOutdated, err
+	for _, ignore := range []func(entry) bool{nil, old.isMountPoint} {
+		if now, err := fingerprint(f.path(project.Root), v, u, ignore); err != nil || slices.Contains(harmless, now) {
+			return uploadOutdated, err
+		}
 	}
-	return uploadIsData, err
+	return uploadIsData, nil
+}
+
+// isMountPoint reports whether a file is empty and was not uploaded. Docker creates such a file to mount another on it.
+// It is neither compared nor deleted.
+func (v *revision) isMountPoint(e entry) bool {
+	return e.Mode().IsRegular() && e.Size() == 0 && !exists(v.file("files/"+e.path))
+}
+
+// dataWarning explains why an upload is not used.
+func (v *revision) dataWarning(u upload) string {
+	remedy := "remove that path in the guest"
+	var inner []string
+	for _, other := range v.uploads {
+		if other != u && project.Within(other.path, u.path) {
+			inner = append(inner, path.Join(project.Root, other.path))
+		}
+	}
+	if len(inner) > 0 {
+		remedy = "remove its files in the guest except for " + strings.Join(inner, ", ")
+	}
+	return path.Join(project.Root, u.path) + " has changed in the guest, so it is kept as data, and your copy is not used. " +
+		"To use your copy, " + remedy + ", and deploy again. To prevent such changes, mount it with :ro."
 }
 
 // entry is a file, a link or a directory of an upload.
@@ -95,11 +125,14 @@ func entries(base string, v *revision, u upload) (list []entry, _ error) {
 const maxFingerprinted = 64 << 20
 
 // fingerprint ignores directories, modes and owners, which containers often change. Records of earlier releases
-// contain it, so it must not change.
-func fingerprint(base string, v *revision, u upload) (string, error) {
+// contain it, so it must not change. The function ignore may be nil.
+func fingerprint(base string, v *revision, u upload, ignore func(entry) bool) (string, error) {
 	list, err := entries(base, v, u)
 	if err != nil {
 		return "", err
+	}
+	if ignore != nil {
+		list = slices.DeleteFunc(list, ignore)
 	}
 	var names, regular []string
 	var size int64
@@ -133,10 +166,10 @@ func (r *Runner) updateUploads(ctx context.Context, old, v *revision) (warnings 
 				return nil, err
 			}
 		}
-		state, err := r.inspectUpload(v, u)
+		state, err := r.inspectUpload(old, v, u)
 		if err == nil && state == uploadOutdated { // The first comparison spares the writers of data a restart.
 			if err = r.stopWriters(ctx, old, v, dir); err == nil {
-				state, err = r.inspectUpload(v, u)
+				state, err = r.inspectUpload(old, v, u)
 			}
 		}
 		if err == nil && state == uploadOutdated {
@@ -146,8 +179,7 @@ func (r *Runner) updateUploads(ctx context.Context, old, v *revision) (warnings 
 			return nil, fmt.Errorf("%s cannot be updated: %w", dir, err)
 		}
 		if state == uploadIsData {
-			warnings = append(warnings, dir+" has changed in the guest, so it is kept as data, and your copy is not used. "+
-				"To use your copy, remove that path in the guest, and deploy again. To prevent such changes, mount it with :ro.")
+			warnings = append(warnings, v.dataWarning(u))
 		}
 	}
 	if kept, _ := os.ReadDir(r.path(project.Root, asideDir)); len(kept) > 0 {
@@ -179,7 +211,7 @@ func (r *Runner) replaceUpload(old, v *revision, u upload) error {
 		return err
 	}
 	defer root.Close() //nolint:errcheck // it is only a handle
-	wanted, err := fingerprint(v.file("files"), v, u)
+	wanted, err := fingerprint(v.file("files"), v, u, nil)
 	if err != nil {
 		return err
 	}
@@ -233,6 +265,7 @@ func (r *Runner) moveAside(root *os.Root, old, v *revision, u upload, aside stri
 	for _, e := range slices.Backward(present) {
 		next, absent := os.Lstat(v.file("files/" + e.path))
 		switch {
+		case absent != nil && old.isMountPoint(e):
 		case !e.IsDir():
 			err = r.move(root, e.path, aside+"/"+e.path)
 		case absent == nil && !next.IsDir():

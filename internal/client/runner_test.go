@@ -1,0 +1,52 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// scriptedRunner prints a greeting, and answers one request with lines in which ID stands for the request's ID.
+func scriptedRunner(greeting, answers string) Connect {
+	return func(context.Context, GuestRef, string) (io.ReadWriteCloser, error) {
+		ours, theirs := net.Pipe()
+		go func() {
+			defer theirs.Close() //nolint:errcheck // it never fails
+			fmt.Fprintln(theirs, greeting)
+			var q project.Request
+			if json.NewDecoder(theirs).Decode(&q) == nil {
+				fmt.Fprintln(theirs, strings.ReplaceAll(answers, "ID", q.ID))
+			}
+		}()
+		return ours, nil
+	}
+}
+
+func TestOnlyTheAnswersToARequestCount(t *testing.T) {
+	t.Parallel()
+	s, err := openRunner(t.Context(), scriptedRunner("Welcome\n"+`{"version": 1}`, `{"request": "earlier", "result": {"outcome": "Succeeded"}}
+		{"request": "ID", "log": "Starting"}
+		{"request": "ID", "result": {"outcome": "Failed", "message": "it has exited"}}`), nil)
+	require.NoError(t, err)
+	var log strings.Builder
+	_, err = s.ask(project.Request{Operation: project.Await}, &log)
+	assert.Equal(t, &ProjectError{project.Failed, "it has exited"}, err)
+	assert.Equal(t, "Starting", log.String())
+}
+
+func TestRunnerThatIsMissingOrFloodsIsAnError(t *testing.T) {
+	t.Parallel()
+	_, err := openRunner(t.Context(), scriptedRunner(`{"version": 0}`, ""), nil)
+	require.ErrorIs(t, err, errNoRunner)
+	_, err = openRunner(t.Context(), scriptedRunner(strings.Repeat("x", maxAnswerBytes), ""), nil)
+	require.ErrorContains(t, err, "too long")
+}
