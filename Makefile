@@ -347,8 +347,13 @@ e2e-containers: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run gue
 e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the agent with Debian's OpenSSH and cloud-init, and rent a Debian machine (requires root)
 	$(E2E_TEST) -timeout 45m ./test/debian
 
+# The last release that ran Compose projects with a script.
+bin/released:
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive 12f41927 | tar -C "$$source" -x && \
+	  $(GO) build -C "$$source" -ldflags '-s -w' -o $(CURDIR)/$@/ ./cmd/infra-controller ./cmd/infra-guest ./cmd/kubectl-infra
+
 .PHONY: e2e-services
-e2e-services: needs-qemu build bin/kubectl bin/miniflux.app $(SERVICE_IMAGES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
+e2e-services: needs-qemu build bin/released bin/kubectl bin/miniflux.app $(SERVICE_IMAGES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
 	$(E2E_TEST) -timeout 90m ./test/services
 
 .PHONY: e2e-standalone
@@ -376,6 +381,7 @@ soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the
 simulation: ## Run the seeded simulations with more schedules than the gate does
 	$(GO_TEST) -timeout 30m ./test/simulation -chain.seeds=1000 -rapid.checks=1000 $(ARGS)
 	$(GO_TEST) -timeout 30m ./internal/storage/repostore -run '^TestSchedules$$' -schedules=500
+	$(GO_TEST) -timeout 30m ./internal/guest/runner -run '^TestRulesHoldInRandomSchedules$$' -seeds=500
 
 # The race detector skips the server command, whose tests start it as a process, and the kubectl
 # plugin, which is sequential. It also skips slow packages that other tests exercise: the PDS

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,9 +56,17 @@ type project struct {
 	*world
 	registry *registry
 	dir      string
+	// released selects the plugin in bin/released.
+	released bool
 }
 
 func deployProject(t testing.TB) *project {
+	p := newProject(t)
+	p.create(t)
+	return p
+}
+
+func newProject(t testing.TB) *project {
 	w := newWorld(t, recipe{name: "miniflux", connect: func(_ context.Context, address, password string) (connection, error) {
 		return miniflux{address, password}, nil
 	}}, container.Name)
@@ -69,9 +78,12 @@ func deployProject(t testing.TB) *project {
 	p.write(t, "site/it's [1].html", "first")
 	p.write(t, "auth.json", fmt.Sprintf(`{"auths": {%q: {"auth": %q}}}`, registryHost, base64.StdEncoding.EncodeToString([]byte(registryUser+":"+registryPassword))))
 	p.setTag(t, "2")
-	require.Contains(t, p.deploy(t, "--port=http=80", "--registry-auth=auth.json"), "infra.socialweb.computer/miniflux created\nPort 80 of miniflux: 127.0.2.")
-	w.awaitGuest(t)
 	return p
+}
+
+func (p *project) create(t testing.TB) {
+	require.Contains(t, p.deploy(t, "--port=http=80", "--registry-auth=auth.json"), "infra.socialweb.computer/miniflux created\nPort 80 of miniflux: 127.0.2.")
+	p.awaitGuest(t)
 }
 
 func (p *project) write(t testing.TB, name, content string) {
@@ -86,7 +98,9 @@ func (p *project) setTag(t testing.TB, tag string) {
 // try runs `kubectl infra deploy` in the project, and returns all its output.
 func (p *project) try(t testing.TB, args ...string) (string, error) {
 	cmd := p.Command(t.Context(), append([]string{"infra", "deploy", "--timeout=" + machineTimeout.String()}, args...)...)
-	cmd.Dir = p.dir
+	if cmd.Dir = p.dir; p.released {
+		cmd.Path, cmd.Args = filepath.Join(p.Root, "bin", "released", "kubectl-infra"), cmd.Args[slices.Index(cmd.Args, "infra"):]
+	}
 	output, err := cmd.CombinedOutput()
 	t.Logf("%s kubectl infra deploy %s\n%s", time.Now().Format(time.TimeOnly), args, output)
 	require.NotContains(t, string(output), projectPassword)
@@ -124,16 +138,7 @@ func (p *project) awaitUnhealthy(t testing.TB, message string) {
 		}
 		return nil
 	})
-	// The guest retries a failed update. During an attempt, the check reports the attempt instead of the failure.
-	var reason string
-	eventually(t, "the guest is between two attempts", func() error {
-		reason = p.Do(t, "", "infra", "exec", p.name, "--", "infra-compose", "check").Err
-		if strings.Contains(reason, "is being started or updated") {
-			return errors.New(reason)
-		}
-		return nil
-	})
-	require.Contains(t, reason, message)
+	require.Contains(t, p.Do(t, "", "infra", "exec", p.name, "--", "infra-compose", "check").Err, message)
 }
 
 func TestCompose(t *testing.T) {
@@ -186,7 +191,7 @@ func (p *project) update(t testing.TB) {
 	p.write(t, "data/state", "changed here too")
 	require.NoError(t, os.RemoveAll(filepath.Join(p.dir, "site")))
 	p.write(t, "site/new/index.html", "second")
-	require.Regexp(t, `(?s)Backed up as .*project/data has changed in the guest.*miniflux updated`, p.deploy(t))
+	require.Regexp(t, `(?s)recreate miniflux: files project/miniflux.conf, project/site\n.*project/data has changed in the guest.*Backed up as .*miniflux updated`, p.deploy(t))
 	require.Equal(t, "/site/new second", p.in(t, "miniflux", "echo /site/* $(cat /site/new/index.html)"))
 	require.Contains(t, p.in(t, "miniflux", "cat /etc/miniflux.conf"), "=62")
 	require.Equal(t, db, p.containers(t, "db"))
@@ -200,21 +205,25 @@ func (p *project) update(t testing.TB) {
 func (p *project) mistypeATag(t testing.TB) {
 	all := p.containers(t)
 	p.setTag(t, "22")
-	require.Contains(t, p.failToDeploy(t), "it has changed no container")
+	require.Contains(t, p.failToDeploy(t), "nothing was changed: the image of the service migrate cannot be pulled")
 	require.Equal(t, all, p.containers(t))
-	p.awaitUnhealthy(t, "last update has failed")
-
-	p.infra(t, "ssh", "--", "systemctl restart docker") // The last project that worked starts again.
-	p.client.awaitWrites(t, p.guest.UID)
-	require.NotContains(t, p.deploy(t, "--rollback"), "kubectl infra restore")
 	p.setTag(t, "2")
 	require.Contains(t, p.deploy(t), "miniflux unchanged")
+
+	// Neither a crash nor an upgrade of the runner stops a container.
+	const started = "docker inspect -f '{{.State.StartedAt}}' $(docker ps -aq)"
+	before := p.ssh(t, started)
+	p.ssh(t, `systemctl kill -s KILL infra-compose; until infra-compose check; do sleep 1; done
+		cd /var/lib/infra-guest/runner; cp infra-guest new; mv new infra-guest
+		until [ /proc/$(systemctl show -P MainPID infra-compose)/exe -ef infra-guest ] && infra-compose check; do sleep 1; done`)
+	require.Equal(t, before, p.ssh(t, started))
+	p.ssh(t, "systemctl stop docker 2>&1; sleep 3; ! systemctl is-active docker && systemctl start docker")
 }
 
 func (p *project) breakAndRollBack(t testing.TB) {
 	old, backup := p.guest.UID, span{begin: time.Now()}
 	p.write(t, "miniflux.conf", fmt.Sprintf(projectConfig, "often"))
-	require.Regexp(t, `(?s)POLLING_FREQUENCY.*Failed: the service miniflux keeps restarting.*deploy miniflux --rollback`, p.failToDeploy(t))
+	require.Regexp(t, `(?s)POLLING_FREQUENCY.*does not work: the service miniflux keeps restarting.*deploy miniflux --rollback`, p.failToDeploy(t))
 	backup.end = time.Now()
 	p.awaitUnhealthy(t, "the service miniflux")
 
@@ -235,13 +244,16 @@ func (p *project) reboot(t testing.TB) {
 }
 
 func (p *project) drain(t testing.TB) {
+	pinned := p.ssh(t, "grep -o '/postgres@.*' /srv/compose/.state/active/pins")
 	p.registry.pushPostgreSQL(t, "second")
+	p.registry.send(t, http.MethodDelete, "/v2"+strings.Replace(pinned, "@", "/manifests/", 1), "", nil)
 	old := p.guest.UID
 	current, _ := p.placement()
 	current.Run(t, "infra", "host", "drain", "--after=1h", "--reason=New disks")
 	p.client.await(t, func(w write) bool { return w.guest != old })
 	p.awaitGuest(t)
 	require.Equal(t, "first", p.in(t, "db", "echo $BUILD"))
+	require.Contains(t, p.deploy(t), "there are newer images for "+registryHost+"/postgres:latest")
 	current.Run(t, "infra", "host", "drain", "--cancel")
 }
 

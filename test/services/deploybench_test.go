@@ -4,6 +4,7 @@ package services
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"strings"
@@ -23,13 +24,23 @@ func BenchmarkDeploy(b *testing.B) {
 		measure.Timed(func(context.Context, int) error { p.deploy(b); return nil }),
 		measure.Timed(func(context.Context, int) error { p.infra(b, "exec", "--", "true"); return nil }))
 
-	updates := measure.Turns(b, 0, 5, p.interruption(func(round int) {
-		p.write(b, "compose.override.yaml", strings.Replace(projectOverride, "{LITERAL:", fmt.Sprintf("{ROUND: %d, LITERAL:", round), 1))
+	update := func(int) {
+		p.write(b, "compose.override.yaml", strings.Replace(projectOverride, "{LITERAL:", fmt.Sprintf("{ROUND: %q, LITERAL:", rand.Text()), 1))
 		p.deploy(b)
-	}), p.interruption(func(round int) {
-		p.ssh(b, fmt.Sprintf("echo '{services: {miniflux: {environment: {ROUND: by-hand-%d}}}}' >/root/edit.yaml", round))
-		p.infra(b, "compose", "--file=/root/edit.yaml", "up", "--detach", "--wait", "miniflux")
-	}))
+	}
+	byHand := func(int) {
+		p.ssh(b, fmt.Sprintf("echo '{services: {miniflux: {environment: {ROUND: %s}}}}' >/root/edit.yaml && "+
+			"infra-compose compose --file=/root/edit.yaml up --detach --wait miniflux", rand.Text()))
+	}
+	updates := measure.Turns(b, 0, 5, p.interruption(update), p.interruption(byHand))
+	durations := measure.Turns(b, 0, 5,
+		measure.Timed(func(_ context.Context, round int) error { update(round); return nil }),
+		measure.Timed(func(_ context.Context, round int) error { byHand(round); return nil }))
+	idle := []measure.Times{{p.idleCPU(b)}, nil}
+	p.edit(b, "remove", "checks", "null")
+	p.ssh(b, "systemctl kill -s STOP infra-compose")
+	idle[1] = measure.Times{p.idleCPU(b)}
+	p.ssh(b, "systemctl kill -s CONT infra-compose")
 
 	compare := func(what, baseline, goal string, times []measure.Times) measure.Row {
 		ours, theirs := times[0].Median(), times[1].Median()
@@ -39,10 +50,24 @@ func BenchmarkDeploy(b *testing.B) {
 		row.Log(b)
 		return row
 	}
-	rows := []measure.Row{compare("Interruption by an update", "docker compose up", "≤ 1.2", updates), compare("Unchanged deploy", "exec", "≤ 2", quick)}
+	rows := []measure.Row{
+		compare("Interruption by an update", "docker compose up", "≤ 1.2", updates),
+		compare("Unchanged deploy", "exec", "≤ 2", quick),
+		compare("Duration of an update", "docker compose up --wait", measure.Allowing(durations[1].Median(), 1500*time.Millisecond), durations),
+		compare("CPU time of an idle minute", "Docker alone", "≤ 1.5", idle),
+	}
 	if *reportPath != "" {
 		require.NoError(b, measure.Report(*reportPath, machine, &measure.Section{Title: measure.Compose, Rows: rows, Intro: fmt.Sprintf("Measured on %s.", machine)}))
 	}
+}
+
+// idleCPU returns the CPU time that the whole guest uses in a minute.
+func (p *project) idleCPU(b *testing.B) time.Duration {
+	var before, after int64
+	_, err := fmt.Sscanf(p.ssh(b, "sleep 5; read -r before </sys/fs/cgroup/cpu.stat; sleep 60; read -r after </sys/fs/cgroup/cpu.stat; echo $before $after"),
+		"usage_usec %d usage_usec %d", &before, &after)
+	require.NoError(b, err)
+	return time.Duration(after-before) * time.Microsecond
 }
 
 // interruption measures the longest time without an answer from Miniflux during an update.

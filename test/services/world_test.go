@@ -49,6 +49,8 @@ type world struct {
 	api    typed.SocialwebV1alpha1Interface
 	hosts  []*host
 	client *client
+	// controllerFlags are those of the owner's controller.
+	controllerFlags []string
 	// guest is the guest that served at the end of the last step.
 	guest *v1alpha1.ComputeContract
 }
@@ -60,9 +62,10 @@ func newWorld(t testing.TB, r recipe, provider string) *world {
 	for _, account := range pds.Accounts[1:] {
 		w.hosts = append(w.hosts, startHost(t, testinstallation.New(t, pds, account), w.Account.DID, provider))
 	}
+	w.controllerFlags = []string{"--controllers=deployments,requester", "--allow-private-guests", "--backup-dir=" + t.TempDir(),
+		"--bidders=" + pds.Accounts[1].DID + "," + pds.Accounts[2].DID}
 	w.StartServer()
-	w.StartController("--controllers=deployments,requester", "--allow-private-guests", "--backup-dir="+t.TempDir(),
-		"--bidders="+pds.Accounts[1].DID+","+pds.Accounts[2].DID)
+	w.StartController(w.controllerFlags...)
 	config, err := clientcmd.BuildConfigFromFlags("", w.Kubeconfig())
 	require.NoError(t, err)
 	config.QPS = -1

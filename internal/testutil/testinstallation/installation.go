@@ -71,8 +71,11 @@ func (i *Installation) StartServer() {
 }
 
 // StartController starts infra-controller with further flags.
-func (i *Installation) StartController(args ...string) {
-	i.Spawn("infra-controller", append([]string{"--kubeconfig=" + i.Kubeconfig(), "--leader-elect=false", "--events=false", "-v=2",
+func (i *Installation) StartController(args ...string) { i.StartControllerFrom("", args...) }
+
+// StartControllerFrom is like StartController for the program in a directory below bin.
+func (i *Installation) StartControllerFrom(dir string, args ...string) {
+	i.Spawn(filepath.Join(dir, "infra-controller"), append([]string{"--kubeconfig=" + i.Kubeconfig(), "--leader-elect=false", "--events=false", "-v=2",
 		"--plc-url=" + i.PDS.PLCURL, "--allow-private-pds", "--disable-public-jetstream"}, args...)...)
 }
 
@@ -112,6 +115,9 @@ func (i *Installation) Crash() { i.signal(syscall.SIGKILL) }
 
 // Stop shuts the installation's processes down.
 func (i *Installation) Stop() { i.signal(syscall.SIGTERM) }
+
+// StopLast is like Stop for the process that was started last.
+func (i *Installation) StopLast() { i.stops[len(i.stops)-1](syscall.SIGTERM) }
 
 func (i *Installation) signal(signal syscall.Signal) {
 	for _, stop := range slices.Backward(i.stops) {
