@@ -36,6 +36,11 @@ func BenchmarkDeploy(b *testing.B) {
 	durations := measure.Turns(b, 0, 5,
 		measure.Timed(func(_ context.Context, round int) error { update(round); return nil }),
 		measure.Timed(func(_ context.Context, round int) error { byHand(round); return nil }))
+
+	// Health checks would cost more than everything else, so the idle project has none.
+	waiting := fmt.Sprintf("{image: %s/miniflux:2, command: cat, stdin_open: true, restart: always, stop_signal: SIGKILL}", registryHost)
+	p.write(b, "idle.yaml", fmt.Sprintf("services: {first: %s, second: %[1]s}", waiting))
+	p.deploy(b, p.name, "--file=idle.yaml")
 	idle := []measure.Times{{p.idleCPU(b)}, nil}
 	p.edit(b, "remove", "checks", "null")
 	p.ssh(b, "systemctl kill -s STOP infra-compose")
