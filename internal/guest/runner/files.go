@@ -104,8 +104,11 @@ func (f files) link(path, target string) error {
 	return f.rename(path+".new", path)
 }
 
-// revisionOf returns the revision that a link names, or "".
+// revisionOf returns the revision that a link names, or "" if there is no such revision.
 func (f files) revisionOf(link string) string {
+	if !exists(f.state(link)) {
+		return ""
+	}
 	target, _ := os.Readlink(f.state(link))
 	return target
 }

@@ -53,6 +53,9 @@ func (r *Runner) record(ctx context.Context, a *attempt, stops []docker.Event, a
 		own := s != nil && labels[docker.LabelProject] == w.name && labels[docker.LabelOneOff] != "True"
 		if own && !a.CreatedAt.IsZero() && time.Unix(0, e.TimeNano).After(a.CreatedAt) && !w.runs(s.name) && !slices.Contains(w.stopped, s.name) {
 			w.stopped = append(w.stopped, s.name)
+			if m, started := w.migrations[s.name]; started { // A process can exit with 0 on a signal.
+				w.migrations[s.name] = migration{State: migrationInterrupted, Before: m.Before}
+			}
 		}
 	}
 	// A full disk must not keep a project down. A migration that cannot be recorded does not start.

@@ -117,6 +117,23 @@ func TestInterruptedMigrationHasNotSucceeded(t *testing.T) {
 	g.requireRed("migrate was interrupted")
 }
 
+func TestMigrationThatTheUserStopsHasNotSucceeded(t *testing.T) {
+	g := deployed(t)
+	_, err := g.beginDeploy(application("app:2", "exit 0 30", "first").secret())
+	require.NoError(t, err)
+	g.pass(5)
+	g.stopByHand("migrate")
+	assert.Equal(t, project.Failed, g.settle().Outcome)
+	assert.NotContains(t, g.history, "start web")
+}
+
+func TestDeletedRevisionDoesNotBlockADeploy(t *testing.T) {
+	g := deployed(t)
+	g.deploy(application("app:2", succeeds, "first"), project.Succeeded)
+	require.NoError(t, os.RemoveAll(g.state(g.revisionOf(previous))))
+	g.deploy(application("app:3", succeeds, "first"), project.Succeeded)
+}
+
 func TestDeployWaitsAMinuteForAMigrationWithoutDependents(t *testing.T) {
 	t.Parallel()
 	g := newGuest(t)
