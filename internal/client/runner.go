@@ -27,6 +27,9 @@ const (
 var errNoRunner = errors.New("the guest lacks the runner that this plugin requires: upgrade infra-apiserver and infra-controller " +
 	"together with the infra-guest next to them; if they are current, their log says why they cannot install it")
 
+// ErrDisconnected means that a request to the runner has no result.
+var ErrDisconnected = errors.New("the connection to the guest has failed")
+
 // ProjectError is a result of the runner other than a success. Its message can contain the project's variables.
 type ProjectError struct {
 	Outcome project.Outcome
@@ -71,16 +74,16 @@ func (s *runnerSession) next() (answer project.Answer, _ error) {
 		return answer, nil
 	}
 	if err := s.answers.Err(); err != nil {
-		return answer, fmt.Errorf("the connection to the guest has failed: %w", err)
+		return answer, fmt.Errorf("%w: %w", ErrDisconnected, err)
 	}
-	return answer, errors.New("the connection to the guest has ended")
+	return answer, ErrDisconnected
 }
 
 // ask sends a request, and copies its log. If the outcome is no success, the error is a *ProjectError.
 func (s *runnerSession) ask(q project.Request, log io.Writer) (*project.Result, error) {
 	q.ID = rand.Text()
 	if err := json.NewEncoder(s).Encode(q); err != nil {
-		return nil, fmt.Errorf("the connection to the guest has failed: %w", err)
+		return nil, fmt.Errorf("%w: %w", ErrDisconnected, err)
 	}
 	for {
 		switch answer, err := s.next(); {

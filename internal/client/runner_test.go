@@ -48,5 +48,5 @@ func TestRunnerThatIsMissingOrFloodsIsAnError(t *testing.T) {
 	_, err := openRunner(t.Context(), scriptedRunner(`{"version": 0}`, ""), nil)
 	require.ErrorIs(t, err, errNoRunner)
 	_, err = openRunner(t.Context(), scriptedRunner(strings.Repeat("x", maxAnswerBytes), ""), nil)
-	require.ErrorContains(t, err, "too long")
+	require.ErrorIs(t, err, ErrDisconnected)
 }

@@ -85,10 +85,8 @@ func (r *deployment) explain(ctx context.Context, err error) error {
 	_ = r.log.Flush() // The update's error matters more.
 	fmt.Fprint(r.Err, r.heldLog.String())
 	failure, answered := errors.AsType[*client.ProjectError](err)
-	if _, disconnected := errors.AsType[*exit](err); disconnected && r.update.Applied {
-		return fmt.Errorf("the result is unknown: to find it, run the command again (%s)", err.Error())
-	} else if disconnected { // The exit code of ssh is not that of this command.
-		return errors.New(err.Error())
+	if errors.Is(err, client.ErrDisconnected) && r.update.Applied {
+		return fmt.Errorf("%w; to find the result, run the command again", err)
 	} else if !answered {
 		return err
 	}

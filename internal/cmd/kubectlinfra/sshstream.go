@@ -1,7 +1,10 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -41,10 +44,14 @@ func connectWithSSH(c *client.Client, messages io.Writer) client.Connect {
 		go func() {
 			defer close(s.ended)
 			defer in.Close() //nolint:errcheck // the pipe is only read
-			out.CloseWithError(loggedIn(ctx, c, g, func(l *sshLogin) error {
+			err := loggedIn(ctx, c, g, func(l *sshLogin) error {
 				args := slices.Concat([]string{"-e", "none", "-T"}, l.options(), []string{"--", l.Address, command})
 				return Streams{In: in, Out: out, Err: messages}.run(ctx, "ssh", args)
-			}))
+			})
+			if ended, ok := errors.AsType[*exit](err); ok { // The exit code of ssh must not become that of the plugin.
+				err = errors.New(cmp.Or(ended.Error(), fmt.Sprint("ssh has exited with code ", ended.code)))
+			}
+			out.CloseWithError(err)
 		}()
 		return s, nil
 	}
