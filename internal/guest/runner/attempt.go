@@ -75,7 +75,7 @@ func nextAttempt(last *attempt, secret project.SecretID, session string, request
 		}
 	}
 	outage := session != last.Session || last.Phase == phaseStopped
-	// An attempt that has not reached its containers passes its duties on.
+	// If the last attempt has started nothing, the project is still down.
 	unfinished := last.Phase == phaseStaging || last.Phase == phaseSwitching
 	next.AfterOutage = outage || last.AfterOutage && (unfinished || last.Revision == "")
 	switch {

@@ -29,8 +29,12 @@ func (f files) rememberRepository(name string) error {
 	return f.writeJSON(f.local(repositoriesFile), append(known, name))
 }
 
-// cleanUp deletes the revisions and the images that no rollback can use. It does nothing while a revision is staged.
+// cleanUp deletes the revisions and the images that no rollback can use. It does nothing while a revision is being
+// staged, or if no revision is active, because the links may have been lost.
 func (r *Runner) cleanUp(ctx context.Context) error {
+	if r.revisionOf(active) == "" {
+		return nil
+	}
 	unlock, err := r.tryLock(imagesLock, unix.LOCK_EX)
 	if unlock == nil {
 		return err
@@ -51,7 +55,7 @@ func (r *Runner) cleanUp(ctx context.Context) error {
 
 // forgetExpired deletes only revisions, so that the images of a staging that has failed need no second pull.
 func (r *Runner) forgetExpired() {
-	if r.fenced() {
+	if r.fenced() || r.revisionOf(active) == "" {
 		return
 	}
 	if unlock, _ := r.tryLock(imagesLock, unix.LOCK_EX); unlock != nil {

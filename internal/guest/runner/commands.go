@@ -46,6 +46,9 @@ func (r *Runner) Check(ctx context.Context, revision string) (warnings []string,
 	if err != nil {
 		return nil, err
 	}
+	if w.id != a.Revision {
+		return nil, errors.New("the project's state in " + project.Root + "/.state is missing or has changed: deploy the project again")
+	}
 	for _, u := range w.uploads {
 		if !exists(r.path(project.Root, u.path)) {
 			return nil, fmt.Errorf("the mount %s is missing", path.Join(project.Root, u.path))

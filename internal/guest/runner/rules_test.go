@@ -376,3 +376,20 @@ func TestLimitThatDockerRefusesIsFoundInStaging(t *testing.T) {
 		require.ErrorContains(t, err, "the service web has a limit in cpus")
 	}
 }
+
+func TestMissingLinkIsReportedAndDeletesNothing(t *testing.T) {
+	g := deployed(t)
+	first := g.revisionOf(active)
+	g.deploy(application("app:2", succeeds, "first"), project.Succeeded)
+	for _, link := range []string{active, good, previous} {
+		require.NoError(t, os.Remove(g.state(link)))
+	}
+	g.forgetExpired()
+	require.NoError(t, g.cleanUp(t.Context()))
+	assert.DirExists(t, g.state(first))
+	assert.Len(t, g.d.images, 3, "db:1, app:1 and app:2 remain")
+	g.requireRed("the project's state in /srv/compose/.state is missing")
+
+	g.deploy(application("app:2", succeeds, "first"), project.Succeeded)
+	g.requireGreen()
+}
