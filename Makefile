@@ -350,10 +350,10 @@ e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the 
 # The last release that ran Compose projects with a script.
 bin/released:
 	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive 12f41927 | tar -C "$$source" -x && \
-	  $(GO) build -C "$$source" -ldflags '-s -w' -o $(CURDIR)/$@/ ./cmd/infra-controller ./cmd/infra-guest ./cmd/kubectl-infra
+	  $(GO) build -C "$$source" -ldflags '-s -w' -o $(CURDIR)/$@/ ./cmd/...
 
 .PHONY: e2e-services
-e2e-services: needs-qemu build bin/released bin/kubectl bin/miniflux.app $(SERVICE_IMAGES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
+e2e-services: needs-qemu build bin/released bin/kubectl bin/weed bin/miniflux.app $(SERVICE_IMAGES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
 	$(E2E_TEST) -timeout 90m ./test/services
 
 .PHONY: e2e-standalone

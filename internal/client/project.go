@@ -73,21 +73,30 @@ func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Proj
 		}
 		p.Infra, p.SecretRef.Namespace = d, cmp.Or(bound.Namespace, namespace)
 	}
-	result := c.API.RESTClient().Get().AbsPath(secretPath(p.SecretRef), p.SecretRef.Name).Do(ctx)
-	if err := result.Error(); apierrors.IsNotFound(err) {
+	var err error
+	if p.Secret, err = c.secret(ctx, p.SecretRef); err != nil {
+		return nil, err
+	} else if p.Secret == nil {
 		return p, nil
-	} else if err != nil {
-		return nil, err
-	}
-	text, _ := result.Raw() // The error is nil.
-	if err := json.Unmarshal(text, &p.Secret); err != nil {
-		return nil, err
 	}
 	if p.Secret.Labels[LabelProject] != "true" {
 		return nil, fmt.Errorf("the Secret %s/%s exists, but is not a Compose project: choose another name, as in kubectl infra deploy %s-2",
 			p.SecretRef.Namespace, p.SecretRef.Name, name)
 	}
 	return p, nil
+}
+
+// secret returns nil if a Secret does not exist.
+func (c *Client) secret(ctx context.Context, ref v1alpha1.SecretReference) (secret *corev1.Secret, _ error) {
+	result := c.API.RESTClient().Get().AbsPath(secretPath(withNamespace(ref)), ref.Name).Do(ctx)
+	if err := result.Error(); apierrors.IsNotFound(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	text, _ := result.Raw() // The error is nil.
+	err := json.Unmarshal(text, &secret)
+	return secret, err
 }
 
 // SecretWith returns the manifest of the project's Secret.

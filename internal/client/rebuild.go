@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -12,9 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -57,11 +60,32 @@ func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) 
 	return err
 }
 
+// HeldReceipts returns the receipts in the state held that an account has published at a PDS.
+func HeldReceipts(ctx context.Context, did, url string) (held []*socialweb.MarketReceipt, _ error) {
+	pds, err := openRepository(ctx, did, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	records, err := recovery.AccountOf(pds, "").Records.List(ctx, lexicons.MarketReceipt)
+	if err != nil {
+		return nil, &PDSError{err}
+	}
+	for _, key := range slices.Sorted(maps.Keys(records)) {
+		if r, err := market.Decode[socialweb.MarketReceipt](lexicons.MarketReceipt, records[key]); err == nil && r.State == market.ReceiptHeld {
+			held = append(held, r)
+		}
+	}
+	return held, nil
+}
+
 // RequestOfferRebuild examines the receipts of an offer. If a receipt is in the state "held" but
 // has no ManagedDeployment, the method creates a placeholder ManagedDeployment. After a failure, it
 // continues with the other receipts. It returns the names of the ManagedDeployments to wait for,
 // together with any errors.
-func (c *Client) RequestOfferRebuild(ctx context.Context, name string) (names []string, refused error) {
+//
+// A guest for which the provider has no ledger is reported as lost if the account has rented it from
+// itself and has released it, or if reportLost is true.
+func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLost bool) (names []string, refused error) {
 	offer, err := c.hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil, err
@@ -73,31 +97,35 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string) (names []
 	if repo.Status.DID == "" || repo.Status.PDS == "" {
 		return nil, fmt.Errorf("atprotorepo/%s is not connected yet: check its conditions", repo.Name)
 	}
-	pds, err := openRepository(ctx, repo.Status.DID, repo.Status.PDS, nil)
+	held, err := HeldReceipts(ctx, repo.Status.DID, repo.Status.PDS)
 	if err != nil {
 		return nil, err
 	}
-	for cursor := ""; ; {
-		page, next, err := pds.ListRecords(ctx, lexicons.MarketReceipt, cursor, 100)
-		if err != nil {
-			return names, errors.Join(refused, &PDSError{err})
+	history, _ := c.Recovery().History(ctx, repo.Name) // Without it, no guest counts as released.
+	var lost []string
+	for _, receipt := range held {
+		d := market.PlaceholderFor(offer, receipt)
+		if _, err := c.hosting.ManagedDeployments().Create(ctx, d, metav1.CreateOptions{FieldManager: "kubectl-infra"}); err != nil && !apierrors.IsAlreadyExists(err) {
+			refused = errors.Join(refused, err)
+			continue
 		}
-		for _, r := range page {
-			receipt, err := market.Decode[socialweb.MarketReceipt](lexicons.MarketReceipt, &atproto.Record{CID: r.CID, Value: r.Value})
-			if err != nil || receipt.State != "held" {
-				continue
-			}
-			d := market.PlaceholderFor(offer, receipt)
-			if _, err := c.hosting.ManagedDeployments().Create(ctx, d, metav1.CreateOptions{FieldManager: "kubectl-infra"}); err != nil && !apierrors.IsAlreadyExists(err) {
-				refused = errors.Join(refused, err)
-				continue
-			}
-			names = append(names, d.Name)
-		}
-		if cursor = next; cursor == "" || len(page) == 0 {
-			return names, refused
+		names = append(names, d.Name)
+		released := slices.ContainsFunc(history, func(r recovery.Rental) bool { return r.Released && r.Receipt.Key == d.Name })
+		if receipt.Claimant != string(offer.UID) && (reportLost || released) {
+			lost = append(lost, d.Name)
 		}
 	}
+	if len(lost) > 0 {
+		refused = errors.Join(refused, c.reportLost(ctx, name, lost))
+	}
+	return names, refused
+}
+
+// reportLost tells the bidder of an offer to end receipts of an earlier offer. It replaces the previous instruction.
+func (c *Client) reportLost(ctx context.Context, offer string, receipts []string) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationLostGuests, strings.Join(receipts, ","))
+	_, err := c.hosting.ComputeOffers().Patch(ctx, offer, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+	return err
 }
 
 // AwaitRebuild waits until the hosting controller has removed the rebuild annotation, or until the
@@ -110,7 +138,7 @@ func (c *Client) AwaitRebuild(ctx context.Context, name string, deadline time.Ti
 	err = poll(ctx, rebuildPollInterval, func(ctx context.Context) (bool, error) {
 		d, err := c.hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})
 		switch {
-		case apierrors.IsNotFound(err): // The bidder deleted it because the tenant has released the guest.
+		case apierrors.IsNotFound(err): // The bidder deleted it because the guest was released or is lost.
 			deleted = true
 			return true, nil
 		case err != nil:
@@ -131,7 +159,8 @@ func rebuildObstacle(d *v1alpha1.ManagedDeployment) string {
 	case ready == nil || ready.Message == "" || ready.Reason == "LedgerAhead":
 		return "check that the hosting controller is running, and that the tenant's TenantQuota allows all guests in the ledger"
 	case ready.Reason == "LedgerMissing" && len(d.Status.Guests) == 0:
-		return "the provider has no ledger with this name, tenant, identity and region: check these values, and that the guests' volume is mounted"
+		return "the provider has no ledger with this name, tenant, identity and region: check these values, and that the guests' volume is mounted; " +
+			"if the disk is lost for good, run the command with --offer and --report-lost"
 	}
 	return printable.Quote(ready.Message)
 }

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -30,16 +31,9 @@ func lastDeletion(d *Deployment, disks []KeptDisk) (chosen []KeptDisk, siblings 
 
 // restoreInfra creates the Infra of a tombstone. Its contracts are staged, so that none rents a new guest.
 func (u *undeletion) restoreInfra(ctx context.Context, infra *v1alpha1.Infra) error {
-	requested := 0
-	for i := range infra.Spec.Contracts {
-		if c := &infra.Spec.Contracts[i]; c.State == v1alpha1.ContractRequested {
-			c.State = v1alpha1.ContractStaged
-			requested++
-		}
-	}
-	// A record that still exists would replace the staged contracts with its own.
-	if r := infra.Spec.Record; r != nil && (r.URI != "" || r.DeletionPolicy == v1alpha1.DeletionRetain) {
-		infra.Spec.Record, infra.Spec.Private = nil, new(true)
+	public := infra.Spec.Record != nil
+	requested := compute.StageManifest(infra)
+	if public && infra.Spec.Record == nil {
 		fmt.Fprintf(u.Messages, "Warning: %s returns as a private Infra; to bind it to its record again, set spec.record\n", u.Target.Describe())
 	}
 	_, err := u.client.API.Infras().Create(ctx, infra, metav1.CreateOptions{FieldManager: "kubectl-infra"})

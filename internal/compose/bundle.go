@@ -288,6 +288,15 @@ func (b *Bundle) Secret(credentials project.Credentials) map[string][]byte {
 	return map[string][]byte{project.KeyArchive: b.archive, project.KeyRegistry: registry, keyValues: values}
 }
 
+// CompleteSecret returns the data of a project's Secret, given a part of it that has the archive.
+func CompleteSecret(part map[string][]byte) (map[string][]byte, error) {
+	b, credentials, err := FromSecret(part)
+	if err != nil {
+		return nil, err
+	}
+	return b.Secret(credentials), nil
+}
+
 // Values returns the part of a Secret's data that must not appear in output.
 func Values(data map[string][]byte) map[string][]byte {
 	return map[string][]byte{keyValues: data[keyValues]}

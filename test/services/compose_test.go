@@ -66,10 +66,15 @@ func deployProject(t testing.TB) *project {
 	return p
 }
 
+var minifluxProject = recipe{name: "miniflux", connect: func(_ context.Context, address, password string) (connection, error) {
+	return miniflux{address, password}, nil
+}}
+
 func newProject(t testing.TB) *project {
-	w := newWorld(t, recipe{name: "miniflux", connect: func(_ context.Context, address, password string) (connection, error) {
-		return miniflux{address, password}, nil
-	}}, container.Name)
+	return newProjectIn(t, newWorld(t, minifluxProject, container.Name))
+}
+
+func newProjectIn(t testing.TB, w *world) *project {
 	p := &project{world: w, registry: startRegistry(t, w), dir: t.TempDir()}
 	require.NoError(t, os.CopyFS(p.dir, os.DirFS(filepath.Join(w.Root, "examples", "compose"))))
 	p.write(t, "compose.override.yaml", projectOverride)

@@ -83,8 +83,11 @@ func startRegistry(t testing.TB, w *world) *registry {
 	hash, err := bcrypt.GenerateFromPassword([]byte(registryPassword), bcrypt.MinCost)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(dir+"/users", fmt.Appendf(nil, "%s:%s\n", registryUser, hash), 0o600))
-	require.NoError(t, os.WriteFile(dir+"/config", fmt.Appendf(nil, `{version: "0.1", http: {addr: %q}, storage: {delete: {enabled: true}, filesystem: {rootdirectory: %q}},
-  auth: {htpasswd: {realm: test, path: "%[2]s/users"}}}`, address, dir), 0o600))
+	config := fmt.Sprintf("version: '0.1'\nhttp: {addr: %q}\nstorage: {delete: {enabled: true}, filesystem: {rootdirectory: %q}}\n", address, dir)
+	if !w.publicImages {
+		config += fmt.Sprintf("auth: {htpasswd: {realm: test, path: %q}}\n", dir+"/users")
+	}
+	require.NoError(t, os.WriteFile(dir+"/config", []byte(config), 0o600))
 	server := exec.CommandContext(t.Context(), "docker-registry", "serve", dir+"/config")
 	require.NoError(t, server.Start())
 	t.Cleanup(func() { _ = server.Wait() }) // It is killed.

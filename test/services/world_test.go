@@ -51,6 +51,8 @@ type world struct {
 	client *client
 	// controllerFlags are those of the owner's controller.
 	controllerFlags []string
+	// publicImages makes the registry of a project require no password.
+	publicImages bool
 	// guest is the guest that served at the end of the last step.
 	guest *v1alpha1.ComputeContract
 }
@@ -66,6 +68,11 @@ func newWorld(t testing.TB, r recipe, provider string) *world {
 		"--bidders=" + pds.Accounts[1].DID + "," + pds.Accounts[2].DID}
 	w.StartServer()
 	w.StartController(w.controllerFlags...)
+	w.connectAPI(t)
+	return w
+}
+
+func (w *world) connectAPI(t testing.TB) {
 	config, err := clientcmd.BuildConfigFromFlags("", w.Kubeconfig())
 	require.NoError(t, err)
 	config.QPS = -1
@@ -76,7 +83,6 @@ func newWorld(t testing.TB, r recipe, provider string) *world {
 			t.Log(w.Do(t, "", "get", "infras,computecontracts", "-o", "yaml").Out, w.Do(t, "", "infra", "logs", w.name))
 		}
 	})
-	return w
 }
 
 // start applies a recipe, changes its setting by hand, and starts the client.

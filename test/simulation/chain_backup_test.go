@@ -37,7 +37,7 @@ type reconciledKey struct{}
 func (s *site) launchBackups() {
 	reconciler := backup.NewReconciler(&backup.Environment{
 		API: backupAPI{s}, Guests: backupAPI{s}, Storage: backupAPI{s}, Clock: s.clock, KeyCost: repository.CheapKeyCost,
-		Enqueue: func(k backup.Key) { s.backups.enqueue(k) },
+		Enqueue: func(k backup.Key) { s.backups.enqueue(k) }, Infra: s.infraOf, Orphan: s.orphanOf,
 	})
 	reconcile := inWorldTime(s.clock, reconciler.Reconcile)
 	launch(s.backups, func(ctx context.Context, k backup.Key) (time.Time, error) {
@@ -241,6 +241,8 @@ func (s *guestSession) Prepare(ctx context.Context, _ string, _ map[string][]byt
 		return nil
 	})
 }
+
+func (*guestSession) HasSecret(context.Context, map[string][]byte) (bool, error) { return true, nil }
 
 func (*guestSession) Ports(context.Context) (guest.Ports, error) { return guest.Ports{}, nil }
 

@@ -38,13 +38,17 @@ type centerDump struct {
 	number      int
 }
 
-func (c *chain) addCenter(name string) {
-	h := &center{chain: c, pds: c.newPDS(name), bidder: c.newProcess(name + " bidder"), hosting: c.newProcess(name + " hosting")}
+func (c *chain) addCenter(name string) { c.addCenterOf(c.newPDS(name), name) }
+
+// addCenterOf adds a host that offers guests in the name of an existing account.
+func (c *chain) addCenterOf(account *pds, name string) *center {
+	h := &center{chain: c, pds: account, bidder: c.newProcess(name + " bidder"), hosting: c.newProcess(name + " hosting")}
 	h.keeper = c.newProcess(name + " keeper")
 	h.volume = &volume{Provider: &fake.Provider{Own: true, Clock: skewed{world: c.world}}, center: h, disks: map[string]*disk{}, kept: map[string]*disk{}}
 	h.deployments = table[managed, *managed]{c, manageddeployment.Kind(), nil, h.deploymentChanged}
 	c.centers = append(c.centers, h)
 	h.install()
+	return h
 }
 
 // install sets up the installation with an empty store and a new ComputeOffer.

@@ -36,6 +36,9 @@ type dataOracle struct {
 	storageDown, wrongStorage bool
 	// failUserData makes the user data of the next guest fail.
 	failUserData bool
+	// private gives dataInfra no record. If recovers is true, a request keeps its user data, and waits for the
+	// orphan of the newest backup.
+	private, recovers bool
 	// exclusive enables D9.
 	exclusive  bool
 	repository *repository.Repository

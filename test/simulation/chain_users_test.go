@@ -57,12 +57,17 @@ func (s *site) create(name string, state v1alpha1.ContractState, replace v1alpha
 	if name == dataInfra {
 		s.addData(d)
 	}
-	kind, sent := s.kindOf(name), versioned(d)
+	return s.store(d, isPrivate(name) || name == dataInfra && s.data.private)
+}
+
+// store creates a deployment as the server does.
+func (s *site) store(d *lifecycle.Deployment, private bool) error {
+	kind, sent := s.kindOf(d.Name), versioned(d)
 	scheme.Default(sent)
 	obj := convert(sent, kind.mapper.New()).(object)
 	s.must(kind.Validate(obj).ToAggregate())
 	binding := mapping.Binding{RepoName: repo}
-	if isPrivate(name) {
+	if private {
 		binding = mapping.Binding{Private: true}
 	}
 	kind.mapper.SetBinding(obj, binding)
@@ -93,7 +98,7 @@ func (s *site) setState(name, contractName string, state socialweb.ContractState
 		return errRefused
 	}
 	s.note("%s: user sets %s/%s to %s", s.name, name, contractName, state)
-	if c.State = state; requested {
+	if c.State = state; requested && !s.data.recovers {
 		c.UserData = s.newRequest(v.Deployment, contractName, s.requests[c.UserData].renews)
 	}
 	agreeTo(next)

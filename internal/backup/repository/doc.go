@@ -23,6 +23,12 @@
 //
 // Restic makes no such checks, so its exclusive lock blocks backups until it expires.
 //
+// # Secrets
+//
+// Each version of a contract's Secret is one encrypted file in the directory "secrets", which restic ignores. The index
+// does not list it, because restic would prune it, and because deduplication would let a guest test its guesses. A
+// snapshot's tag names the file.
+//
 // # Damage
 //
 // If a pack fails verification, an empty file in the directory "damaged" marks it. Restic ignores that directory. Backups do

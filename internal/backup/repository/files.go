@@ -23,6 +23,7 @@ const (
 	indexDir     = "index"
 	dataDir      = "data"
 	damagedDir   = "damaged"
+	secretsDir   = "secrets"
 )
 
 const (
@@ -30,6 +31,8 @@ const (
 	maxFileSize = 64 << 20
 	// maxSmallFileSize limits the configuration and a key file.
 	maxSmallFileSize = 64 << 10
+	// maxSecretFileSize allows for a Secret of 1 MiB in base64, with the names of its keys.
+	maxSecretFileSize = 4 << 20
 	// compressedJSON is the first byte of a file that contains compressed JSON.
 	compressedJSON = 2
 )

@@ -3,7 +3,9 @@ package repository
 import (
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/hkdf"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,6 +34,8 @@ const sealOverhead = aes.BlockSize + poly1305.TagSize
 type key struct {
 	encrypt, mac cipher.Block
 	r            []byte
+	// naming derives the names of the files in secretsDir.
+	naming []byte
 }
 
 // storedKey is the plaintext of the master key.
@@ -55,7 +59,8 @@ func (s storedKey) key() (*key, error) {
 	}
 	encrypt, err1 := aes.NewCipher(s.Encrypt)
 	mac, err2 := aes.NewCipher(s.MAC.K)
-	return &key{encrypt: encrypt, mac: mac, r: s.MAC.R}, errors.Join(err1, err2)
+	naming, err3 := hkdf.Key(sha256.New, s.Encrypt, nil, "names of Secrets", sha256.Size)
+	return &key{encrypt: encrypt, mac: mac, r: s.MAC.R, naming: naming}, errors.Join(err1, err2, err3)
 }
 
 func (k *key) oneTimeKey(nonce []byte) *[32]byte {

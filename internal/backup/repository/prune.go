@@ -76,6 +76,9 @@ func (p *pruner) run(ctx context.Context, policy Policy) error {
 	if len(r.brokenSnapshots) > 0 {
 		return brokenSnapshot(r.brokenSnapshots[0])
 	}
+	if err := p.removeSecrets(ctx, list, expired); err != nil {
+		return err
+	}
 	if !p.blind {
 		if err := p.sweep(storage.WithReserve(ctx)); err != nil {
 			return err

@@ -2,19 +2,46 @@ package repository
 
 import (
 	"context"
+	"fmt"
+	"io/fs"
+	"math"
+	"path"
+	"strings"
+	"sync"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 )
 
+// maxLinks limits the symbolic links that ReadFile follows.
+const maxLinks = 8
+
 // ReadBack reads everything that a restore of a tree requires. It returns ErrDamaged if a part is
 // missing or corrupt.
 func (r *Repository) ReadBack(ctx context.Context, tree format.ID) error {
+	return r.Verify(ctx, tree, math.MaxInt64)
+}
+
+// Verify is like ReadBack, but reads only about limit bytes of the files' contents. For the rest, it checks that the
+// packs exist and have the right size.
+func (r *Repository) Verify(ctx context.Context, tree format.ID, limit int64) error {
 	seen := map[handle]bool{}
-	readChunk := func(h handle) (err error) {
-		if !seen[h] {
-			seen[h] = true
-			_, err = r.LoadBlob(ctx, h.typ, h.id)
+	surveyed := sync.OnceValue(func() error {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.survey(ctx)
+	})
+	readChunk := func(h handle) error {
+		if seen[h] {
+			return nil
 		}
+		seen[h] = true
+		if limit <= 0 {
+			if err := surveyed(); err != nil || r.hasUsable(h) {
+				return err
+			}
+		}
+		data, err := r.LoadBlob(ctx, h.typ, h.id)
+		limit -= int64(len(data))
 		return err
 	}
 	for pending := []format.ID{tree}; len(pending) > 0; pending = pending[1:] {
@@ -34,4 +61,59 @@ func (r *Repository) ReadBack(ctx context.Context, tree format.ID) error {
 		pending = append(pending, subtrees...)
 	}
 	return nil
+}
+
+func (r *Repository) hasUsable(h handle) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, ok := r.index.usable(h)
+	return ok
+}
+
+// ReadFile returns a file of a tree by its absolute path, and follows symbolic links. It returns fs.ErrNotExist
+// unless the tree has a regular file there, with at most limit bytes.
+func (r *Repository) ReadFile(ctx context.Context, tree format.ID, name string, limit int) (content []byte, _ error) {
+	node, err := r.lookUp(ctx, tree, name, maxLinks)
+	if err != nil {
+		return nil, err
+	}
+	for _, chunk := range node.Content {
+		data, err := r.LoadBlob(ctx, format.DataBlob, chunk)
+		if err != nil {
+			return nil, err
+		}
+		if content = append(content, data...); len(content) > limit {
+			return nil, fs.ErrNotExist
+		}
+	}
+	return content, nil
+}
+
+func (r *Repository) lookUp(ctx context.Context, root format.ID, name string, links int) (*format.Node, error) {
+	parts, dir := strings.Split(strings.TrimPrefix(path.Clean(name), "/"), "/"), root
+	for i, part := range parts {
+		data, err := r.LoadBlob(ctx, format.TreeBlob, dir)
+		if err != nil {
+			return nil, err
+		}
+		tree, err := format.DecodeTree(data)
+		if err != nil {
+			return nil, fmt.Errorf("%w: tree %s: %w", ErrDamaged, dir.Short(), err)
+		}
+		switch node := tree.Find(part); {
+		case node != nil && node.Type == format.Symlink && links > 0:
+			target := node.LinkTarget
+			if !path.IsAbs(target) {
+				target = path.Join("/", path.Join(parts[:i]...), target)
+			}
+			return r.lookUp(ctx, root, path.Join(target, path.Join(parts[i+1:]...)), links-1)
+		case node != nil && node.Type == format.File && i == len(parts)-1:
+			return node, nil
+		case node == nil || node.Subtree == nil:
+			return nil, fs.ErrNotExist
+		default:
+			dir = *node.Subtree
+		}
+	}
+	return nil, fs.ErrNotExist
 }

@@ -51,6 +51,8 @@ type Snapshot struct {
 	Award string
 	// Architecture is that of the guest that had the files, such as amd64. It is empty if it is unknown.
 	Architecture string
+	// Secret identifies the version of the Secret that the guest had, or is zero. See [Writer.SaveSecret].
+	Secret format.ID
 	// Manifest is the JSON of the guest's Infra, which Commit stores beside the tags. It can be large, so it
 	// is empty in every snapshot that a method returns. See [Repository.Manifest].
 	Manifest    string
@@ -140,6 +142,7 @@ const (
 	tagAward        = "infra.award"
 	tagArchitecture = "infra.architecture"
 	tagCopyOf       = "infra.copyOf"
+	tagSecret       = "infra.secret"
 )
 
 func (s Snapshot) encode() storedSnapshot {
@@ -163,6 +166,9 @@ func (s Snapshot) encode() storedSnapshot {
 	}
 	if !s.CopyOf.IsZero() {
 		tag(tagCopyOf, s.CopyOf)
+	}
+	if !s.Secret.IsZero() {
+		tag(tagSecret, s.Secret)
 	}
 	for _, from := range s.AppliedFrom {
 		tag(tagFrom, from)
@@ -199,6 +205,8 @@ func (stored storedSnapshot) decode(id format.ID) Snapshot {
 			s.Inconsistent = true
 		case tagCopyOf:
 			s.CopyOf, _ = format.ParseID(value)
+		case tagSecret:
+			s.Secret, _ = format.ParseID(value)
 		case tagFrom:
 			s.AppliedFrom = append(s.AppliedFrom, value)
 		}

@@ -114,8 +114,9 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) err
 	return o.printTable(list)
 }
 
-func (o *backupsOptions) secretRef() v1alpha1.SecretReference {
-	namespace, name := path.Split(o.secret)
+// secretRef parses [NAMESPACE/]NAME.
+func secretRef(text string) v1alpha1.SecretReference {
+	namespace, name := path.Split(text)
 	return v1alpha1.SecretReference{Namespace: strings.TrimSuffix(namespace, "/"), Name: name}
 }
 
@@ -134,7 +135,7 @@ func (o *backupsOptions) repository(ctx context.Context, f *factory, contracts *
 	if err != nil {
 		return r, err
 	}
-	q := recovery.BackupQuery{Name: ref.Name, Contract: cmp.Or(ref.Contract, strings.Join(args[1:], "")), Secret: o.secretRef()}
+	q := recovery.BackupQuery{Name: ref.Name, Contract: cmp.Or(ref.Contract, strings.Join(args[1:], "")), Secret: secretRef(o.secret)}
 	if r, err = contracts.FindRepository(ctx, q); err != nil && absent != nil {
 		err = fmt.Errorf("%w; %s", absent, err.Error())
 	}
@@ -143,7 +144,7 @@ func (o *backupsOptions) repository(ctx context.Context, f *factory, contracts *
 
 // printRepositories prints the repositories that it can read, and returns the errors of the others.
 func (o *backupsOptions) printRepositories(ctx context.Context, c, contracts *client.Client) error {
-	repositories, err := c.BackupRepositories(ctx, contracts, o.secretRef())
+	repositories, err := c.BackupRepositories(ctx, contracts, secretRef(o.secret))
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 // newCompose returns `kubectl infra compose`.
@@ -34,7 +35,7 @@ func newCompose(f *factory, s Streams) *cobra.Command {
 					return fmt.Errorf("%s is not a Compose project: use kubectl infra exec", g.Deployment.Describe())
 				}
 				out, _ := s.rawOut.(*os.File)
-				return s.raw().runCompose(cmd.Context(), l, isTerminal(s.In) && isTerminal(out), args[1:])
+				return s.raw().runCompose(cmd.Context(), l, prompt.IsTerminal(s.In) && prompt.IsTerminal(out), args[1:])
 			})
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras),

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -26,7 +27,7 @@ func (v verb) endsGuests() bool { return v.name == "stage" || v.name == "release
 // argument contains the guests that the user has already agreed to end. A retry therefore prompts
 // only if it would end additional guests.
 func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, changed []string, confirmed sets.Set[string]) error {
-	if !m.endsGuests() || m.yes || m.dryRun != dryRunNone || !isTerminal(m.In) {
+	if !m.endsGuests() || m.yes || m.dryRun != dryRunNone || !prompt.IsTerminal(m.In) {
 		return nil
 	}
 	ask := false

@@ -264,6 +264,7 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 	if err != nil {
 		return notReady(ctx, d, args, err)
 	}
+	f.warnOfRecovery(ctx, o.Streams, c, client.DeclaredGuest{Deployment: ready, Contract: o.contractName()})
 	if err := o.printResult(ready); err != nil || o.output != "" || o.quiet {
 		return err
 	}
@@ -316,9 +317,6 @@ func (o *createOptions) printAccess(d *client.Deployment, args string) {
 	}
 	if c := d.Declared(o.contractName()); c != nil && c.Data != nil {
 		fmt.Fprintf(o.Out, "Only the data in %s is backed up.\n", strings.Join(c.Data.Paths, ", "))
-		if b := d.Spec.BackupOf(c.Name); b != nil && b.SecretRef == nil {
-			fmt.Fprintln(o.hints(), "To recover from the loss of this installation, keep copies of the backups and their key (kubectl infra recovery-key export) elsewhere.")
-		}
 		if len(o.checks) == 0 {
 			fmt.Fprintln(o.hints(), "Add a check (--check, or spec.checks), so that a move keeps the old guest until the service works in the new one.")
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 // dataCommand contains the flags that `kubectl infra backup`, `move` and `restore` share.
@@ -52,13 +53,13 @@ func (m *dataCommand) complete(cmd *cobra.Command, f *factory, run dataOperation
 		}
 		o.DryRun, o.FieldManager, o.Wait = string(m.dryRun), m.fieldManager, m.wait
 		o.Confirm = func(_ context.Context, consequences string) error {
-			if m.yes || !isTerminal(m.In) {
+			if m.yes || !prompt.IsTerminal(m.In) {
 				return nil
 			}
 			fmt.Fprintln(m.Err, consequences)
 			return m.askToContinue(cmd.Context(), "nothing was changed")
 		}
-		if o.StopFirst, o.Force = m.stopFirst, m.force; !m.yes && isTerminal(m.In) {
+		if o.StopFirst, o.Force = m.stopFirst, m.force; !m.yes && prompt.IsTerminal(m.In) {
 			o.Ask = func(consequences string) bool {
 				p.show("")
 				return o.Confirm(cmd.Context(), consequences) == nil

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -133,7 +134,7 @@ func (o *deleteOptions) deleteOne(ctx context.Context, f *factory, c *client.Cli
 
 // confirm describes the plan and asks for confirmation, if the input is a terminal.
 func (o *deleteOptions) confirm(ctx context.Context, plan []*client.Deletion) error {
-	if o.yes || o.dryRun != dryRunNone || len(plan) == 0 || !isTerminal(o.In) {
+	if o.yes || o.dryRun != dryRunNone || len(plan) == 0 || !prompt.IsTerminal(o.In) {
 		return nil
 	}
 	for _, x := range plan {

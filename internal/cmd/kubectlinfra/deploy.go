@@ -22,6 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 // deployOptions contains the flags of `kubectl infra deploy`.
@@ -226,7 +227,7 @@ func (r *deployment) connect(ctx context.Context) error {
 	}
 	r.client, r.options.Wait, r.options.StopFirst = c, true, r.stopFirst
 	r.options.Confirm = func(ctx context.Context, consequences string) error {
-		if r.yes || !isTerminal(r.In) {
+		if r.yes || !prompt.IsTerminal(r.In) {
 			return nil
 		}
 		fmt.Fprintln(r.Err, consequences)

@@ -7,6 +7,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 // maxPlanLines limits each list of a plan, which comes from the guest.
@@ -30,7 +31,7 @@ func (r *deployment) review(ctx context.Context, plan *project.Plan) error {
 			r.warn("%s", planLine(warning))
 		}
 	}
-	if len(plan.LeftBehind) == 0 && !r.losesVariables || r.yes || r.dryRun != dryRunNone || !isTerminal(r.In) {
+	if len(plan.LeftBehind) == 0 && !r.losesVariables || r.yes || r.dryRun != dryRunNone || !prompt.IsTerminal(r.In) {
 		return nil
 	}
 	return r.askToContinue(ctx, "the project keeps running as it is")

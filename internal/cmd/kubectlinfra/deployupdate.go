@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
@@ -13,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -50,7 +50,9 @@ func (r *deployment) apply(ctx context.Context, wanted *client.Deployment) (err 
 		return err
 	}
 	r.printOutcome(d, r.stored.Has(r.update.Secret), r.update.Applied)
-	return r.offerRestore(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract})
+	g := client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}
+	r.factory.warnOfRecovery(ctx, r.Streams, r.client, g)
+	return r.offerRestore(ctx, g)
 }
 
 func (r *deployment) awaitFirstGuest(ctx context.Context, d *client.Deployment) (started *client.Deployment, _ error) {
@@ -150,11 +152,11 @@ func (r *deployment) offerRestore(ctx context.Context, g client.DeclaredGuest) e
 		return nil
 	}
 	fmt.Fprintln(r.Err, r.restoreAdvice())
-	if r.yes || !isTerminal(r.In) {
+	if r.yes || !prompt.IsTerminal(r.In) {
 		return nil
 	}
 	fmt.Fprint(r.Err, "Do you want to restore that backup now? (y/N): ")
-	if answer, _ := readLine(ctx, r.In); !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
+	if yes, _ := prompt.Yes(ctx, r.In); !yes {
 		return nil
 	}
 	r.yes = true

@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 const joinHelp = "Like ssh, the command joins the arguments after -- with spaces, and the guest's shell splits the result again. " +
@@ -41,7 +42,7 @@ func newExec(f *factory, s Streams) *cobra.Command {
 			if terminal > 0 {
 				options = append(options[:2], slices.Repeat([]string{"-t"}, min(terminal, 2))...)
 			}
-			if terminal == 1 && !isTerminal(s.In) {
+			if terminal == 1 && !prompt.IsTerminal(s.In) {
 				fmt.Fprintln(s.Err, "Warning: standard input is not a terminal, so the program gets none; to allocate one anyway, use -tt")
 			}
 			if user != "" {

@@ -49,6 +49,13 @@ func (f *factory) client() (*client.Client, error) {
 	return f.connect(clientcmd.NewNonInteractiveDeferredLoadingClientConfig(f.rules(), &f.overrides))
 }
 
+// quiet returns a copy whose clients discard the server's warnings.
+func (f *factory) quiet() *factory {
+	quiet := *f
+	quiet.warnings = io.Discard
+	return &quiet
+}
+
 // rules returns kubectl's rules for finding the kubeconfig file.
 func (f *factory) rules() *clientcmd.ClientConfigLoadingRules {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/validation"
@@ -79,7 +80,7 @@ func describeEnd(g *client.HostedGuest, now, at time.Time) string {
 // confirmEnds shows which guests end, and asks for confirmation on a terminal. It returns the text
 // that the command must still print after the change.
 func (n *noticeFlags) confirmEnds(cmd *cobra.Command, s Streams, ends, outcome string) (unprinted string, err error) {
-	if n.yes || ends == "" || !isTerminal(s.In) {
+	if n.yes || ends == "" || !prompt.IsTerminal(s.In) {
 		return ends, nil
 	}
 	fmt.Fprint(s.Err, ends)

@@ -16,8 +16,9 @@ import (
 // rebuildOptions contains the flags of `kubectl infra rebuild`.
 type rebuildOptions struct {
 	client.LedgerRef
-	offer   string
-	timeout time.Duration
+	offer      string
+	reportLost bool
+	timeout    time.Duration
 }
 
 // newRebuild returns `kubectl infra rebuild`.
@@ -37,6 +38,9 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 			if (len(args) == 0) == (o.offer == "") {
 				return usage(cmd, "specify either the name of a ManagedDeployment or --offer")
 			}
+			if o.reportLost && o.offer == "" {
+				return usage(cmd, "--report-lost requires --offer")
+			}
 			if o.timeout <= 0 {
 				return usage(cmd, "--timeout must be positive, got %s", o.timeout)
 			}
@@ -54,7 +58,7 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 				if err := c.RequestRebuild(ctx, args[0], &o.LedgerRef); err != nil {
 					return err
 				}
-			} else if names, err = c.RequestOfferRebuild(ctx, o.offer); err == nil && len(names) == 0 {
+			} else if names, err = c.RequestOfferRebuild(ctx, o.offer, o.reportLost); err == nil && len(names) == 0 {
 				fmt.Fprintf(s.Out, "computeoffer/%s has no held guests to rebuild\n", o.offer)
 			}
 			deadline := time.Now().Add(o.timeout)
@@ -69,6 +73,7 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&o.offer, "offer", "", "Rebuild the missing ManagedDeployment of every held receipt in this ComputeOffer's account.")
+	flags.BoolVar(&o.reportLost, "report-lost", false, "Tell the tenants that the guests without a ledger are lost. That also ends a guest whose disk returns.")
 	flags.StringVar(&o.Provider, "provider", "", "The provider of a missing ManagedDeployment.")
 	flags.StringVar(&o.Tenant, "tenant", "", "The tenant (handle or DID) of a missing ManagedDeployment.")
 	flags.StringVar(&o.Identity, "identity", "", "The identity of a missing ManagedDeployment. Defaults to its name.")
@@ -86,7 +91,7 @@ func reportRebuild(ctx context.Context, c *client.Client, name string, deadline 
 	switch {
 	case err != nil:
 	case deleted:
-		_, err = fmt.Fprintf(out, "manageddeployment/%s was deleted in the meantime\n", name)
+		_, err = fmt.Fprintf(out, "manageddeployment/%s was deleted, because its guest was released or is lost\n", name)
 	default:
 		_, err = fmt.Fprintf(out, "manageddeployment/%s rebuilt\n", name)
 	}

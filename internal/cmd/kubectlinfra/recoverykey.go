@@ -2,28 +2,15 @@ package kubectlinfra
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
-	textunicode "golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
-)
-
-// A key file contains one key per line: the prefix, then the key and a checksum in hexadecimal.
-// Blank lines and lines that start with # are ignored.
-const (
-	keyPrefix    = "infra-recovery-key-1:"
-	checksumSize = 4
-	maxKeyFile   = 64 << 10
 )
 
 // newRecoveryKey returns `kubectl infra recovery-key`.
@@ -52,7 +39,7 @@ func newRecoveryKey(f *factory, s Streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			response, err := call(cmd.Context(), recovery.KeyRequest{})
 			if err == nil {
-				_, err = io.WriteString(s.Out, formatKeys(response.Keys))
+				_, err = io.WriteString(s.Out, recovery.FormatKeys(response.Keys))
 			}
 			return err
 		},
@@ -76,19 +63,9 @@ func newRecoveryKey(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func formatKeys(keys [][]byte) string {
-	var text strings.Builder
-	for _, key := range keys {
-		sum := sha256.Sum256(key)
-		fmt.Fprintf(&text, "%s%x%x\n", keyPrefix, key, sum[:checksumSize])
-	}
-	return text.String()
-}
-
 // readKeys reads a key file, or stdin if the name is "-". Its errors never quote the content.
 func readKeys(name string, stdin io.Reader) ([][]byte, error) {
-	const remedy = "use the output of `kubectl infra recovery-key export`"
-	if strings.HasPrefix(name, keyPrefix) {
+	if strings.HasPrefix(name, recovery.KeyPrefix) {
 		return nil, errors.New("the argument is a key: give the name of a file, or - for standard input")
 	}
 	in := stdin
@@ -100,25 +77,5 @@ func readKeys(name string, stdin io.Reader) ([][]byte, error) {
 		defer func() { _ = file.Close() }() // The file is only read.
 		in = file
 	}
-	// PowerShell redirects output as UTF-16, and some editors add a byte order mark.
-	text, err := io.ReadAll(transform.NewReader(io.LimitReader(in, maxKeyFile), textunicode.BOMOverride(transform.Nop)))
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
-	var keys [][]byte
-	for i, line := range regexp.MustCompile(`\r\n|\r|\n`).Split(string(text), -1) {
-		if line = strings.ToLower(strings.TrimSpace(line)); line == "" || line[0] == '#' {
-			continue
-		}
-		raw, _ := hex.DecodeString(strings.TrimPrefix(line, keyPrefix)) // The comparison below detects any damage.
-		key := raw[:max(0, len(raw)-checksumSize)]
-		if formatKeys([][]byte{key}) != line+"\n" {
-			return nil, fmt.Errorf("%s, line %d: not a recovery key, or the key is damaged: %s", name, i+1, remedy)
-		}
-		keys = append(keys, key)
-	}
-	if len(keys) == 0 {
-		return nil, fmt.Errorf("%s contains no recovery key: %s", name, remedy)
-	}
-	return keys, nil
+	return recovery.ReadKeys(name, in)
 }

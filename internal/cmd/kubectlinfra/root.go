@@ -102,7 +102,9 @@ func newRoot(s Streams) *cobra.Command {
 		{"Web service commands", []*cobra.Command{newExpose(f, s), newShare(f, s)}},
 		{"File transfer and SSH commands", []*cobra.Command{newSCP(f, s), newSFTP(f, s), newSSHConfig(f, s), newSSHPrepare(f)}},
 		{"Account and record commands", []*cobra.Command{newLogin(f, s), newOAuthClient(f, s), newRecord(f, s), newAgree(f, s)}},
-		{"Recovery commands", []*cobra.Command{newOrphans(f, s), newAdopt(f, s), newResume(f, s), newTakeover(f, s), newRecoveryKey(f, s), newAcceptAddress(f, s)}},
+		{"Recovery commands", []*cobra.Command{
+			newRecover(f, s), newRecoveryKey(f, s), newOrphans(f, s), newAdopt(f, s), newResume(f, s), newTakeover(f, s), newAcceptAddress(f, s),
+		}},
 		{"Hosting commands", []*cobra.Command{newHost(f, s), newKeptDisks(f, s), newRebuild(f, s)}},
 	})
 	root.AddCommand(newCompletion(s), newOptions())

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 // newSSH returns `kubectl infra ssh`.
@@ -49,7 +50,7 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 			}
 			options = append(options, slices.Repeat([]string{"-t"}, min(max(terminal, 0), 2))...)
 			return f.withLogin(cmd.Context(), target, func(l *sshLogin) error {
-				if len(command) == 0 && isTerminal(s.In) {
+				if len(command) == 0 && prompt.IsTerminal(s.In) {
 					f.warnOfProblems(cmd, s, l.guest)
 				}
 				l.useAgent = forwardAgent

@@ -2,10 +2,8 @@ package kubectlinfra
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -25,15 +23,11 @@ func newTakeover(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			if len(args) == 0 {
-				repos, err := c.API.AtprotoRepos().List(cmd.Context(), metav1.ListOptions{})
+				repo, err := c.DefaultRepo(cmd.Context())
 				if err != nil {
-					return err
+					return fmt.Errorf("%w, or name one", err)
 				}
-				i := slices.IndexFunc(repos.Items, func(r v1alpha1.AtprotoRepo) bool { return r.Spec.Default })
-				if i < 0 {
-					return usage(cmd, "there is no default AtprotoRepo: name one")
-				}
-				args = []string{repos.Items[i].Name}
+				args = []string{repo.Name}
 			}
 			if err := c.Recovery().TakeOver(cmd.Context(), args[0]); err != nil {
 				return err

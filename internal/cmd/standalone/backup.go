@@ -28,7 +28,7 @@ import (
 const backupFormat = 1
 
 // backedUp lists the files and directories of the data directory that a backup contains.
-var backedUp = []string{"credentials", "pki", "secrets", relayKeyFile}
+var backedUp = []string{"credentials", "pki", "secrets", relayKeyFile, bucketDir, notifyFile}
 
 // backup is the content of a backup file, which is JSON in gzip format.
 type backup struct {
@@ -163,6 +163,7 @@ func decodeBackup(f io.Reader, path string) (*backup, error) {
 
 func (c *cli) newRestore() *cobra.Command {
 	var dataDir string
+	var onlySecrets bool
 	cmd := &cobra.Command{
 		Use:   "restore (FILE | -)",
 		Short: "Restore the store from a backup, on this machine or a new one",
@@ -185,21 +186,35 @@ func (c *cli) newRestore() *cobra.Command {
 					return err
 				}
 			}
-			return c.restore(cmd.Context(), b, dataDir, cmd.OutOrStdout())
+			if onlySecrets {
+				return c.useNewerSecrets(cmd.Context(), b, cmd.OutOrStdout())
+			}
+			return c.restore(cmd.Context(), b, args[0], dataDir, cmd.InOrStdin(), cmd.OutOrStdout())
 		},
 	}
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "Directory for the store and the guests' disks, if the configuration is also restored. "+
 		"Defaults to the directory that the backup's configuration names.")
+	cmd.Flags().BoolVar(&onlySecrets, "newer-secrets", false, "After a restore, only replace the Secrets of which the guests' backups have a newer version.")
+	cmd.MarkFlagsMutuallyExclusive("data-dir", "newer-secrets")
 	return cmd
 }
 
 // setDataDir changes the data directory in the backup's configuration file, and keeps the comments.
-func (b *backup) setDataDir(dir string) error {
+func (b *backup) setDataDir(saved *Config, dir string) error {
 	document, err := parseYAML(b.Config)
 	if err != nil {
 		return err
 	}
-	child(document.Content[0], "dataDir", yaml.ScalarNode).SetString(dir)
+	root := document.Content[0]
+	if saved.BackupS3Config == saved.path(bucketDir) {
+		saved.BackupS3Config = filepath.Join(dir, bucketDir)
+		setString(root, "backupS3Config", saved.BackupS3Config)
+	}
+	if saved.receivers().URLFile == saved.path(notifyFile) {
+		setString(child(root, "notify", yaml.MappingNode), "urlFile", filepath.Join(dir, notifyFile))
+	}
+	saved.DataDir = dir
+	setString(root, "dataDir", dir)
 	b.Config, err = formatYAML(document)
 	return err
 }
@@ -224,8 +239,7 @@ func (c *cli) configToRestore(ctx context.Context, b *backup, dataDir string) (c
 		return config, nil
 	}
 	if dataDir != "" {
-		saved.DataDir = dataDir
-		if err := b.setDataDir(dataDir); err != nil {
+		if err := b.setDataDir(saved, dataDir); err != nil {
 			return nil, err
 		}
 	}
@@ -235,7 +249,7 @@ func (c *cli) configToRestore(ctx context.Context, b *backup, dataDir string) (c
 	return saved, errors.Join(c.checkDirectories(saved), saved.checkDataOwner(ctx))
 }
 
-func (c *cli) restore(ctx context.Context, b *backup, dataDir string, out io.Writer) error {
+func (c *cli) restore(ctx context.Context, b *backup, file, dataDir string, in io.Reader, out io.Writer) error {
 	config, err := c.configToRestore(ctx, b, dataDir)
 	if err != nil {
 		return err
@@ -281,8 +295,8 @@ func (c *cli) restore(ctx context.Context, b *backup, dataDir string, out io.Wri
 				config.path(o.provider()), o.provider())
 		}
 	}
-	if config.Request != nil && !config.hasGuestBackups() {
-		fmt.Fprintf(out, "If your contracts declare data, copy their backups to %s before you start the service.\n", config.backupDir())
+	if config.Request != nil {
+		c.offerNewerSecrets(ctx, config, b, file, in, out)
 	}
 	fmt.Fprintln(out, "If the backup is from another machine, disable the service there, because both services would manage the same guests.")
 	fmt.Fprintf(out, "Start the service:\n%s%sThen look for guests that are newer than the backup:\n  kubectl-infra orphans\n",

@@ -186,6 +186,8 @@ const (
 	adminKubeconfig = "admin.kubeconfig"
 	appliedFile     = "config.digest"
 	gatewayFile     = "gateway.json"
+	bucketDir       = "bucket"
+	notifyFile      = "notify.url"
 	reserveFile     = "reserve"
 	credentialsDir  = "credentials/default/" + installation.RepoName
 )

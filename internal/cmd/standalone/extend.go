@@ -7,15 +7,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
-
-	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
-// extend adds an offer or a request to an existing installation. It keeps the login and the rest of
-// the configuration file, and the service can keep running.
+// extend adds an offer, a request, a storage or a receiver to an existing installation. It keeps the login
+// and the rest of the configuration file.
 func (s *setup) extend(cmd *cobra.Command, account string) error {
 	ctx, c := cmd.Context(), &s.config
 	old, data, err := s.readConfigForUpdate()
@@ -44,6 +43,14 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 			return err
 		}
 	}
+	if s.backups != "" {
+		if err := s.chooseBackups(ctx); err != nil {
+			return err
+		}
+	}
+	if err := s.chooseReceiver(ctx, false); err != nil {
+		return err
+	}
 	file, err := s.extendedFile(old, data, names)
 	if err != nil {
 		return err
@@ -52,29 +59,42 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 	if err != nil {
 		return err
 	}
-	if now, err := os.ReadFile(s.configPath()); err != nil || !bytes.Equal(now, data) {
-		return fmt.Errorf("%s changed during the checks: run the command again", s.configPath())
+	save := func() error {
+		if now, err := os.ReadFile(s.configPath()); err != nil || !bytes.Equal(now, data) {
+			return fmt.Errorf("%s changed during the checks: run the command again", s.configPath())
+		}
+		return s.save(file)
 	}
-	if err := s.saveRelayKey(); err != nil {
-		return err
+	if s.location != nil {
+		err = s.moveBackups(ctx, old, save)
+	} else {
+		err = save()
 	}
-	if err := installation.WritePrivate(s.configPath(), file); err != nil {
+	if err != nil {
 		return err
 	}
 	s.line("Login", "is unchanged. To replace it, run: %s", s.command("login"))
 	s.line("Saved", "%s", s.configPath())
-	fmt.Fprintf(s.out, "\nRestart the service:\n  %s\n", s.serviceCommand("restart"))
+	if !s.restarted {
+		fmt.Fprintf(s.out, "\nRestart the service:\n  %s\n", s.serviceCommand("restart"))
+	}
 	s.printNextSteps(saved, cmp.Or(names.handles[c.Account], c.Account))
+	if old.Request == nil || s.location != nil && s.location.hasBackups {
+		s.printRecovery(ctx, saved)
+	}
 	return nil
 }
 
 // checkExtension returns an error unless the flags add a section and leave the other settings alone.
 func (s *setup) checkExtension(cmd *cobra.Command, old *Config) error {
-	if addsOffer := s.offer && old.Offer == nil; !addsOffer && (!s.request || old.Request != nil) {
-		return fmt.Errorf("%s already exists, and setup can add only an offer or a request that it lacks: edit the file, "+
+	if addsOffer := s.offer && old.Offer == nil; !addsOffer && (!s.request || old.Request != nil) && s.backups+s.notifyFile == "" {
+		return fmt.Errorf("%s already exists, and setup can add only an offer or a request that it lacks, --backups and --notify-url-file: edit the file, "+
 			"use the commands offer-to, request-from and login, or move the file away to set up again", s.configPath())
 	} else if !addsOffer && s.hostOptions != (hostOptions{}) {
 		return fmt.Errorf("%s already has an offer: remove --provider, --relay, --relay-key, --address, --ports and --image, and edit the file to change the offer", s.configPath())
+	}
+	if s.backups != "" && !s.request && old.Request == nil {
+		return errors.New("--backups applies only to the guests that you request: add --request-from HANDLE, or remove it")
 	}
 	var errs []error
 	for _, setting := range []struct {
@@ -123,5 +143,22 @@ func (s *setup) extendedFile(old *Config, data []byte, names *accounts) ([]byte,
 	if err != nil {
 		return nil, err
 	}
+	root := document.Content[0]
+	if s.location != nil {
+		setString(root, "backupDir", s.config.BackupDir)
+		setString(root, "backupS3Config", s.config.BackupS3Config)
+	}
+	if s.notifyURL != "" {
+		setString(child(root, "notify", yaml.MappingNode), "urlFile", s.config.Notify.URLFile)
+	}
 	return names.format(document)
+}
+
+// setString sets a key of a mapping, or removes it if the value is empty.
+func setString(mapping *yaml.Node, key, value string) {
+	node := child(mapping, key, yaml.ScalarNode)
+	if node.SetString(value); value == "" {
+		i := slices.Index(mapping.Content, node)
+		mapping.Content = slices.Delete(mapping.Content, i-1, i+1)
+	}
 }

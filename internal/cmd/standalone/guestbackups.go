@@ -12,7 +12,10 @@ import (
 	"strings"
 	"syscall"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/client"
 	backupcontroller "socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/container"
@@ -20,6 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/internal/util/units"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 // backupDir returns the directory for the backups of guests' data.
@@ -75,13 +79,30 @@ func (s *status) reportBackups(ctx context.Context, r *report) {
 	case s.config.hasGuestBackups():
 		r.line(label, "contracts that have backups in %s continue to use that directory, where %s is free", dir, units.FormatSize(space.Free))
 	}
-	if s.config.Database == "" && s.config.hasGuestBackups() && sameDevice(dir, s.config.DataDir) {
-		r.line("", "that directory is on the store's disk: keep a copy elsewhere, or move it to another disk and set backupDir")
+	if s.config.backsUpToOwnDisk() && (s.config.Offer != nil || s.config.Database == "") && s.config.hasGuestBackups() {
+		r.line("", "Warning: that directory would be lost with this machine's disk. Store the backups elsewhere: %s", s.command("setup --backups URL"))
 	}
+	if s.service().keyNeverExported {
+		r.line("Key", "Warning: %s", strings.Replace(client.ExportKeyAdvice, "kubectl infra", "kubectl-infra", 1))
+	}
+}
+
+// backsUpToOwnDisk reports whether any backups go to the disk of the data directory, which also has the hosted guests.
+func (c *Config) backsUpToOwnDisk() bool {
+	created := c.BackupDir == "" && !exists(c.backupDir()) // The service creates the default directory.
+	return (c.BackupS3Config == "" || c.hasGuestBackups()) && (created || sameDevice(c.backupDir(), c.DataDir))
 }
 
 // sameDevice reports whether two files exist on the same file system.
 func sameDevice(a, b string) bool {
 	var first, second syscall.Stat_t
 	return syscall.Stat(a, &first) == nil && syscall.Stat(b, &second) == nil && first.Dev == second.Dev
+}
+
+// annotated tells the plugin through the offer whether it must warn about the location of the backups.
+func (c *Config) annotated(offer *hosting.ComputeOffer) *hosting.ComputeOffer {
+	if delete(offer.Annotations, client.AnnotationBackupsOnSameDisk); c.Request != nil && c.backsUpToOwnDisk() {
+		metav1.SetMetaDataAnnotation(&offer.ObjectMeta, client.AnnotationBackupsOnSameDisk, "true")
+	}
+	return offer
 }

@@ -72,9 +72,9 @@ func TestMissingBackupDirIsNotCreated(t *testing.T) {
 	require.Contains(t, m.needsAttention(), "Problem: "+dir+": no such file or directory: mount its volume")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	require.Contains(t, m.run("status"), "is backed up to "+dir)
-	require.NotContains(t, m.run("status"), "the store's disk")
+	require.NotContains(t, m.run("status"), "this machine's disk")
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "default"), 0o700))
-	require.Contains(t, m.run("status"), "the store's disk")
+	require.Contains(t, m.run("status"), "this machine's disk")
 
 	m.edit("dataDir:", "backupS3Config: "+t.TempDir()+"\ndataDir:")
 	require.Contains(t, m.needsAttention(), "url is missing or empty")

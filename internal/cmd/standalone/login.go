@@ -1,7 +1,6 @@
 package standalone
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,12 +12,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 // loginOptions selects how the service gets access to the account.
@@ -74,37 +73,30 @@ func (o *loginOptions) login(cmd *cobra.Command, cli *cli, c *Config) (map[strin
 
 // password reads the password from one of three sources: the password file, the terminal, or the
 // first line of the given reader. Input from the terminal is not echoed.
-func (o *loginOptions) password(ctx context.Context, in io.Reader, prompt io.Writer) (string, error) {
-	read := func() ([]byte, error) { return bufio.NewReader(in).ReadBytes('\n') }
-	if f, ok := in.(*os.File); o.passwordFile != "" && o.passwordFile != "-" {
-		read = func() ([]byte, error) { return os.ReadFile(o.passwordFile) }
-	} else if ok && term.IsTerminal(int(f.Fd())) {
-		if state, err := term.GetState(int(f.Fd())); err == nil {
-			defer term.Restore(int(f.Fd()), state) //nolint:errcheck // it only matters after an interrupt
-		}
-		fmt.Fprint(prompt, "App password: ")
-		defer fmt.Fprintln(prompt)
-		read = func() ([]byte, error) { return term.ReadPassword(int(f.Fd())) }
+func (o *loginOptions) password(ctx context.Context, in io.Reader, out io.Writer) (data string, err error) {
+	if o.passwordFile != "" && o.passwordFile != "-" {
+		var content []byte
+		content, err = os.ReadFile(o.passwordFile)
+		data = string(content)
+	} else {
+		data, err = askSecret(ctx, in, out, "App password: ")
 	}
-	var data []byte
-	done := make(chan error, 1)
-	go func() { // A read from a terminal cannot be interrupted.
-		var err error
-		data, err = read()
-		done <- err
-	}()
-	select {
-	case <-ctx.Done():
-		return "", ctx.Err()
-	case err := <-done:
-		if err != nil && !errors.Is(err, io.EOF) {
-			return "", fmt.Errorf("cannot read the password: %w", err)
-		}
+	if err != nil {
+		return "", fmt.Errorf("cannot read the password: %w", err)
 	}
-	if password := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")); password != "" {
+	if password := strings.TrimSpace(strings.TrimPrefix(data, "\ufeff")); password != "" {
 		return password, nil
 	}
 	return "", errors.New("the password is empty: enter an app password, or use --password-file or --oauth")
+}
+
+// askSecret reads a line without an echo. It prints the question only for a terminal.
+func askSecret(ctx context.Context, in io.Reader, out io.Writer, question string) (string, error) {
+	if prompt.IsTerminal(in) {
+		fmt.Fprint(out, question)
+		defer fmt.Fprintln(out)
+	}
+	return prompt.Secret(ctx, in)
 }
 
 // saveCredentials replaces the account's credentials.

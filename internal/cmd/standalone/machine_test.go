@@ -68,7 +68,13 @@ type machine struct {
 
 func newMachine(t *testing.T) *machine {
 	t.Helper()
-	m := &machine{T: t, home: t.TempDir(), pds: testpds.StartDev(t, testpds.Options{})}
+	return newMachineAt(t, testpds.StartDev(t, testpds.Options{}))
+}
+
+// newMachineAt returns a machine that uses the first account of a PDS.
+func newMachineAt(t *testing.T, pds *testpds.Server) *machine {
+	t.Helper()
+	m := &machine{T: t, home: t.TempDir(), pds: pds}
 	m.config, m.data = filepath.Join(m.home, "etc", "standalone.yaml"), filepath.Join(m.home, "data")
 	m.dns = testdns.Start(t, "127.0.0.1:0", testdns.Zone{Handles: map[string]string{m.pds.Accounts[0].Handle: m.did()}})
 	address, err := testport.Free()
@@ -141,11 +147,13 @@ func (m *machine) setUpWithLocalGuests(args ...string) {
 	data, err := os.ReadFile(m.config)
 	require.NoError(m, err)
 	require.NoError(m, os.WriteFile(m.config, fmt.Appendf(data, "offer: {provider: local, ports: 31000-32767, requesters: [%q], images: [{name: host}]}\n", m.did()), 0o600))
-	m.Cleanup(func() {
-		guests, err := local.New(supervisor.Config{Dir: filepath.Join(m.data, local.Name), Agent: "unused", StopGuestsOnExit: true})
-		require.NoError(m, err)
-		require.NoError(m, guests.Close())
-	})
+	m.Cleanup(m.stopGuests)
+}
+
+func (m *machine) stopGuests() {
+	guests, err := local.New(supervisor.Config{Dir: filepath.Join(m.data, local.Name), Agent: "unused", StopGuestsOnExit: true})
+	require.NoError(m, err)
+	require.NoError(m, guests.Close())
 }
 
 // start runs the service until stop is called.
@@ -174,10 +182,16 @@ func (m *machine) start() {
 // plugin runs a kubectl infra command and returns its output. The command must succeed.
 func (m *machine) plugin(args ...string) string {
 	m.Helper()
+	out, code := m.tryPlugin(args...)
+	require.Zero(m, code, out)
+	return out
+}
+
+func (m *machine) tryPlugin(args ...string) (output string, code int) {
 	var out testbinary.Buffer
 	args = append([]string{"--kubeconfig", filepath.Join(m.home, ".kube", "config"), "--plc-url", m.pds.PLCURL}, args...)
-	require.Zero(m, kubectlinfra.Run(m.Context(), args, kubectlinfra.Streams{Out: &out, Err: &out}), out.String())
-	return out.String()
+	code = kubectlinfra.Run(m.Context(), args, kubectlinfra.Streams{Out: &out, Err: &out})
+	return out.String(), code
 }
 
 // request creates a private Infra with one contract, named "main".

@@ -2,11 +2,17 @@ package standalone
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"net/url"
+	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/controller/notifier"
+	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
 func (c *Config) receivers() *notifier.Receivers { return cmp.Or(c.Notify, &notifier.Receivers{}) }
@@ -32,4 +38,32 @@ func (c *cli) newNotifyTest() *cobra.Command {
 			return config.receivers().Test(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
+}
+
+// chooseReceiver reads the URL for notifications from --notify-url-file, or asks for it.
+func (s *setup) chooseReceiver(ctx context.Context, ask bool) (err error) {
+	if s.notifyFile != "" {
+		content, err := os.ReadFile(s.notifyFile)
+		if err != nil { // The message omits the value, which can be the URL itself.
+			return fmt.Errorf("--notify-url-file: specify a file that contains the URL (%w)", installation.WithoutPath(err))
+		}
+		s.notifyURL = strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff"))
+	} else if ask {
+		s.notifyURL, err = s.ask(ctx, "URL of an ntfy topic to notify of problems (empty for none): ")
+	}
+	if err != nil || s.notifyURL+s.notifyFile == "" {
+		return err
+	}
+	if u, err := url.Parse(s.notifyURL); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
+		return errors.New("the URL for notifications is invalid: use one such as https://ntfy.sh/TOPIC")
+	}
+	s.config.Notify = &notifier.Receivers{URLFile: s.config.path(notifyFile)}
+	return nil
+}
+
+func (s *setup) saveReceiver() error {
+	if s.notifyURL == "" {
+		return nil
+	}
+	return installation.WritePrivate(s.config.path(notifyFile), []byte(s.notifyURL+"\n"))
 }

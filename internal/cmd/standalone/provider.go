@@ -1,7 +1,6 @@
 package standalone
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -10,12 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/term"
-
 	"socialweb.computer/infra-apiserver/internal/provider/container"
 	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -32,10 +30,10 @@ func (s *setup) chooseProvider(ctx context.Context, in io.Reader) error {
 	}
 	warning, err := s.config.probeProvider(ctx)
 	lacksKVM := err != nil || warning != nil && warning.Reason == qemu.ReasonEmulated
-	if lacksKVM && s.provider == "" && s.root && keyword < 0 && isTerminal(in) {
+	if lacksKVM && s.provider == "" && s.root && keyword < 0 && prompt.IsTerminal(in) {
 		fmt.Fprint(s.out, "\nThis machine cannot run virtual machines with KVM, but it can run guests as containers. They are fast, but they\n"+
 			"share this machine's kernel, so offer them only to people you trust.\nUse containers? [y/N] ")
-		if yes, err := readYes(ctx, in); err != nil {
+		if yes, err := prompt.Yes(ctx, in); err != nil {
 			return err
 		} else if yes {
 			return s.useContainers(ctx)
@@ -58,26 +56,6 @@ func (s *setup) useContainers(ctx context.Context) error {
 		describeProvider(&s.report, warning)
 	}
 	return err
-}
-
-func isTerminal(in io.Reader) bool {
-	f, ok := in.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// readYes reads one line from a terminal, and reports whether it agrees.
-func readYes(ctx context.Context, in io.Reader) (bool, error) {
-	answer := make(chan string, 1)
-	go func() { // A read from a terminal cannot be interrupted.
-		line, _ := bufio.NewReader(in).ReadString('\n') // no answer means no
-		answer <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case <-ctx.Done():
-		return false, ctx.Err()
-	case word := <-answer:
-		return word == "y" || word == "yes", nil
-	}
 }
 
 // probeProvider starts a test guest in the same way that the service starts a guest.

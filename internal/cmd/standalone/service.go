@@ -317,7 +317,7 @@ func (c *Config) applyOffer(ctx context.Context, server *rest.Config) error {
 		case apierrors.IsNotFound(err) && c.Offer == nil:
 			return nil
 		case apierrors.IsNotFound(err):
-			_, err = offers.Create(ctx, c.computeOffer(), metav1.CreateOptions{FieldManager: name})
+			_, err = offers.Create(ctx, c.annotated(c.computeOffer()), metav1.CreateOptions{FieldManager: name})
 			return err
 		case err != nil:
 			return err
@@ -331,7 +331,7 @@ func (c *Config) applyOffer(ctx context.Context, server *rest.Config) error {
 		drain := offer.Spec.Drain
 		offer.Spec = c.computeOffer().Spec
 		offer.Spec.Drain = drain
-		_, err = offers.Update(ctx, offer, metav1.UpdateOptions{FieldManager: name})
+		_, err = offers.Update(ctx, c.annotated(offer), metav1.UpdateOptions{FieldManager: name})
 		return err
 	})
 }

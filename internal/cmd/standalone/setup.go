@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -30,6 +31,14 @@ type setup struct {
 	config               Config
 	offerTo, requestFrom []string
 	offer, request       bool
+	backups, notifyFile  string
+	in                   io.Reader
+
+	// location is nil unless the user has named a storage. notifyURL is "" unless the user has named a receiver.
+	location  *backupLocation
+	notifyURL string
+	// restarted is true if setup has restarted the service.
+	restarted bool
 
 	report
 }
@@ -43,7 +52,7 @@ func (c *cli) newSetup() *cobra.Command {
 			"To offer guests, the command checks KVM and QEMU or containers, the disk and how requesters can reach the machine. It then offers each " +
 			"core eight times, half of the memory and half of the free disk space, to the accounts that you name and to nobody else.\n\n" +
 			"On an existing installation, the command adds the offer or the request that the configuration lacks. It keeps the login " +
-			"and the rest of the file, so you can omit the account.",
+			"and the rest of the file, so you can omit the account. With --backups, it stops the service, and moves the backups there.",
 		Example: "  sudo infra-apiserver standalone setup alice.example.com --request-from bob.example.com\n" +
 			"  sudo infra-apiserver standalone setup alice.example.com --offer-to alice.example.com --request-from alice.example.com\n" +
 			"  sudo infra-apiserver standalone setup bob.example.com --offer-to alice.example.com --relay tunnel@relay.example.com --relay-key relay-key\n" +
@@ -64,6 +73,9 @@ func (c *cli) newSetup() *cobra.Command {
 	flags.BoolVar(&s.request, "request", false, "Request guests, but only from the bidders that each contract names.")
 	flags.StringSliceVar(&s.offerTo, "offer-to", nil, "Offer guests to these accounts: handles, DIDs, or vouched for the accounts that you have vouched for.")
 	flags.BoolVar(&s.offer, "offer", false, "Prepare an offer, but allow nobody to use it yet.")
+	flags.StringVar(&s.backups, "backups", "", "Store your guests' backups in this S3 bucket, as in https://s3.example.net/bucket, or in this directory. "+
+		"The command asks for the bucket's keys, unless AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set.")
+	flags.StringVar(&s.notifyFile, "notify-url-file", "", "File that contains the URL of an ntfy topic, which is notified of problems.")
 	flags.StringVar(&s.config.DataDir, "data-dir", "", "Directory for the store and the guests' disks. Defaults to /var/lib/infra-apiserver for "+
 		"root, and to ~/.local/state/infra-apiserver for other users.")
 	flags.IntVar(&s.config.Port, "port", installation.DefaultPort, "Port of the API server on 127.0.0.1.")
@@ -78,7 +90,7 @@ func (c *cli) newSetup() *cobra.Command {
 
 func (s *setup) run(cmd *cobra.Command, account string) error {
 	ctx, c := cmd.Context(), &s.config
-	s.out = cmd.OutOrStdout()
+	s.in, s.out = cmd.InOrStdin(), cmd.OutOrStdout()
 	if err := s.checkFlags(); err != nil {
 		return err
 	}
@@ -103,6 +115,12 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 			return err
 		}
 	}
+	if err := s.chooseBackups(ctx); err != nil {
+		return err
+	}
+	if err := s.chooseReceiver(ctx, true); err != nil {
+		return err
+	}
 	document, err := toNode(c)
 	if err != nil {
 		return err
@@ -122,13 +140,16 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	s.line("Saved", "%s", s.configPath())
 	fmt.Fprintf(s.out, "\nStart the service:\n%s%s", s.prepareStart(), s.installKubeconfig(c))
 	s.printNextSteps(c, cmp.Or(names.handles[c.Account], c.Account))
+	s.printRecovery(ctx, c)
 	return nil
 }
 
 func (s *setup) checkFlags() (err error) {
 	s.offer, s.request = s.offer || len(s.offerTo) > 0, s.request || len(s.requestFrom) > 0
-	switch {
-	case !s.offer && !s.request:
+	switch installed := exists(s.configPath()); {
+	case !installed && s.backups != "" && !s.request:
+		return errors.New("--backups applies only to the guests that you request: add --request-from HANDLE, or remove it")
+	case !s.offer && !s.request && (!installed || s.backups+s.notifyFile == ""):
 		return errors.New("specify --request-from HANDLE to request guests, --offer-to HANDLE to offer them, or both")
 	case (s.relay == "") != (s.relayKey == ""):
 		return errors.New("--relay and --relay-key must be used together: specify the relay, and a private key that it accepts")
@@ -226,6 +247,9 @@ func (s *setup) resolveAccounts(ctx context.Context, names *accounts, account st
 		}
 	}
 	if s.offer {
+		if c.Offer == nil {
+			s.warnOfEarlierOffer(ctx, id.PDSEndpoint())
+		}
 		c.Offer = &Offer{}
 		if c.Offer.Requesters, err = names.resolve(ctx, s.offerTo...); err != nil {
 			return fmt.Errorf("--offer-to %w", err)
@@ -248,7 +272,12 @@ func (s *setup) write(config []byte, secrets map[string][]byte) (err error) {
 	if err := c.saveCredentials(secrets); err != nil {
 		return err
 	}
-	if err := s.saveRelayKey(); err != nil {
+	return s.save(config)
+}
+
+// save writes the files that the flags provide, and then the configuration.
+func (s *setup) save(config []byte) error {
+	if err := errors.Join(s.saveRelayKey(), s.location.save(&s.config), s.saveReceiver()); err != nil {
 		return err
 	}
 	return installation.WritePrivate(s.configPath(), config)
@@ -269,7 +298,7 @@ func (s *setup) saveRelayKey() error {
 func (s *setup) printNextSteps(c *Config, account string) {
 	fmt.Fprintf(s.out, "To check the service at any time, run:\n  %s\n", s.command("status"))
 	if !c.receivers().Enabled() {
-		fmt.Fprintf(s.out, "To be notified of problems, set notify.urlFile in the configuration. For details, run:\n  %s\n", s.command("notify-test --help"))
+		fmt.Fprintf(s.out, "To be notified of problems, save the URL of an ntfy topic in a file, and run:\n  %s\n", s.command("setup --notify-url-file FILE"))
 	}
 	if c.Offer != nil && len(c.Offer.Requesters) == 0 {
 		fmt.Fprintln(s.out, "Nobody can use the offer yet. To allow an account, run:\n  "+s.command("offer-to HANDLE"))

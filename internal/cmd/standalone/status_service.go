@@ -40,6 +40,8 @@ type serviceState struct {
 	err      error
 	repo     *v1alpha1.AtprotoRepo
 	problems []problem.Problem
+	// keyNeverExported is true if only the store has the recovery key.
+	keyNeverExported bool
 	// offer is nil if the service has no offer.
 	offer  *hosting.ComputeOffer
 	guests []hosting.ManagedDeployment
@@ -78,6 +80,7 @@ func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
 	if s.repo, err = c.API.AtprotoRepos().Get(ctx, installation.RepoName, metav1.GetOptions{}); err != nil {
 		return err
 	}
+	s.keyNeverExported = c.KeyNeverExported(ctx)
 	w := problem.Read(ctx, c, c)
 	s.problems = problem.List(w, time.Now())
 	if i := slices.IndexFunc(w.Offers, func(o hosting.ComputeOffer) bool { return o.Name == name }); i >= 0 {

@@ -15,8 +15,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
+	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
 )
 
 const (
@@ -137,4 +139,19 @@ func (c *Config) loadStore(ctx context.Context, keys map[string][]byte) (previou
 		return previous, err
 	}
 	return previous, os.RemoveAll(c.path(installation.DatabaseMarker))
+}
+
+// exportKeys returns the recovery keys. It creates the store if the service has never run.
+func (c *Config) exportKeys(ctx context.Context) (keys [][]byte, _ error) {
+	if c.Database == "" {
+		if err := os.MkdirAll(c.path("etcd"), 0o700); err != nil {
+			return nil, err
+		}
+	}
+	err := c.withStore(ctx, func(client *clientv3.Client) (err error) {
+		secrets := &etcdstore.Secrets{Keys: etcdstore.Keys{Etcd: client, Prefix: apiserver.EtcdPrefix}}
+		keys, err = secrets.Export(ctx, computecontract.AuthoritySecret)
+		return err
+	})
+	return keys, err
 }

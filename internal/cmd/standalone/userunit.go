@@ -1,12 +1,17 @@
 package standalone
 
 import (
+	"bytes"
+	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -95,4 +100,20 @@ func (c *cli) prepareStart() string {
 		text += lingerAdvice + "Without systemd, run the service in the foreground:\n  " + c.command("") + "\n"
 	}
 	return text
+}
+
+// systemctl runs a command of systemctl on the service's unit. It fails if the installation has none.
+func (c *cli) systemctl(ctx context.Context, args ...string) error {
+	switch {
+	case c.absConfig() == systemConfig:
+		args = append(args, "infra-apiserver")
+	case c.hasUserUnit():
+		args = slices.Concat([]string{"--user"}, args, []string{c.userUnitName()})
+	default:
+		return errors.New("the installation has no systemd unit")
+	}
+	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
+	}
+	return nil
 }

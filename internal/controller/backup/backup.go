@@ -160,7 +160,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	if err := p.create(ctx); err != nil {
 		return s, result, err
 	}
-	spec := p.c.Spec.Data
+	spec, from := p.c.Spec.Data, p.readProvenance(ctx)
 	ctx = storage.WithQuota(ctx, p.urgent(kind))
 	w, err := p.repo.Begin(ctx, p.sizeLimit(ctx, kind))
 	if err != nil {
@@ -207,7 +207,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 			return s, result, err
 		}
 	}
-	if s, err = w.Commit(ctx, p.withProvenance(ctx, s)); err != nil {
+	if s, err = p.commit(ctx, w, s, from); err != nil {
 		return s, result, err
 	}
 	p.added(s)

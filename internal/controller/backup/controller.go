@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -49,7 +50,7 @@ type Config struct {
 	S3Config string
 	// WorkspaceMaxBytes limits the default location of each workspace except the default one. Zero means no limit.
 	WorkspaceMaxBytes int64
-	// Secrets is the source of the Secrets for data.prepare, and of those that describe other locations. It may be nil.
+	// Secrets is the source of the Secrets that guests receive, and of those that describe other locations. It may be nil.
 	Secrets Secrets
 	// AllowPrivateStorage allows loopback, link-local and private addresses.
 	AllowPrivateStorage bool
@@ -66,6 +67,7 @@ type Config struct {
 type Controller struct {
 	api           *apiClient
 	informers     *framework.Informers
+	infras        cache.SharedIndexInformer
 	runner        *framework.Runner[Key]
 	reconciler    *Reconciler
 	allWorkspaces bool
@@ -90,6 +92,7 @@ func New(c Config) (*Controller, error) {
 	}
 	RegisterMetrics()
 	ctrl := &Controller{api: api, allWorkspaces: c.Workspaces, informers: c.Informers, runner: framework.NewRunner[Key]("infra_backup", workers, clock.RealClock{})}
+	ctrl.infras = c.Informers.Infras()
 	places := &locations{
 		directory: c.Directory, s3Config: c.S3Config, quota: c.WorkspaceMaxBytes,
 		secrets: c.Secrets, passwords: api.passwords, dialer: pdsnet.NewDialer(c.AllowPrivateStorage), buckets: lru.New(maxBuckets),
@@ -97,7 +100,7 @@ func New(c Config) (*Controller, error) {
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: api, Clock: clock.RealClock{}, Enqueue: ctrl.runner.Queue.Add, Recorder: c.Recorder, Secrets: c.Secrets,
 		Guests:  checkedGuests{SSHGuests(c.Guests.Dial).reporting(c.ReadReport), &c.Guests.Locks},
-		Storage: places, DirectoryLost: places.directoryLost, Manifest: api.manifest, Orphan: api.orphan,
+		Storage: places, DirectoryLost: places.directoryLost, Infra: api.infra, Orphan: api.orphan,
 		DirectoryEmptied: func(ctx context.Context, workspace string) (bool, error) {
 			return places.directoryEmptied(ctx, workspace, api.informer.GetStore().List())
 		},
@@ -113,7 +116,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-backup"))
 	return c.runner.Run(ctx, &framework.Loop[Key]{
 		Factories: []framework.InformerFactory{c.informers},
-		Watches:   []framework.Watch{framework.OnChange(c.api.informer, c.changed)},
+		Watches:   []framework.Watch{framework.OnChange(c.api.informer, c.changed), framework.OnChange(c.infras, c.infraChanged)},
 		Tasks:     []func(context.Context){c.updateGauges, c.answerQueries},
 		Reconcile: c.reconciler.Reconcile,
 	})
@@ -137,6 +140,29 @@ func (c *Controller) changed(old, current any) {
 			}
 		}
 	}
+}
+
+// SecretDelivered schedules a backup of a guest that has received a new version of its Secret.
+func (c *Controller) SecretDelivered(cc *v1alpha1.ComputeContract) {
+	c.reconciler.Outdated(Key{framework.WorkspaceOf(cc), cc.Name})
+}
+
+// infraChanged schedules a backup if an Infra's routes have changed, because only a backup can bring them back.
+func (c *Controller) infraChanged(old, current any) {
+	was, _ := old.(*v1alpha1.Infra)
+	is, _ := current.(*v1alpha1.Infra)
+	if was == nil || is == nil || slices.EqualFunc(was.Spec.Routes, is.Spec.Routes, sameRoute) {
+		return
+	}
+	for _, r := range is.Status.Requests {
+		c.reconciler.Outdated(Key{framework.WorkspaceOf(is), r.ComputeContract})
+	}
+}
+
+// sameRoute ignores the links, which no manifest contains.
+func sameRoute(a, b v1alpha1.Route) bool {
+	a.Links, b.Links = nil, nil
+	return equality.Semantic.DeepEqual(a, b)
 }
 
 func relevant(c *v1alpha1.ComputeContract) bool {

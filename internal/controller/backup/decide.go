@@ -21,6 +21,8 @@ const (
 	maxUrgentDelay, maxRoutineDelay = 30 * time.Second, 5 * time.Minute
 	// flawedRetryDelay is the time until an inconsistent or incomplete scheduled backup is repeated.
 	flawedRetryDelay = time.Minute
+	// outdatedDelay is the time from a change of the Secret or the manifest until a backup. An update usually ends in it.
+	outdatedDelay = 15 * time.Second
 	// minMaintenanceInterval limits how often a failed check or prune is repeated.
 	minMaintenanceInterval = time.Hour
 )
@@ -69,6 +71,8 @@ type memory struct {
 	delay    time.Duration
 
 	backedUpAt, fenceCheckedAt, maintainedAt, portsComparedAt time.Time
+	// outdatedAt is when the newest backup's Secret or manifest became outdated, or zero.
+	outdatedAt time.Time
 	// retryOwed is true from a scheduled backup that is flawed until the next backup.
 	retryOwed bool
 	// maintenanceOwed is true from the first backup of a day until a check and a prune have succeeded.
@@ -205,6 +209,8 @@ func untilBackup(c *v1alpha1.ComputeContract, m *memory, now time.Time) time.Dur
 	switch {
 	case userDataEndedSince(c, last, now):
 		return 0
+	case !m.outdatedAt.IsZero():
+		return remaining(m.outdatedAt, outdatedDelay, now)
 	case m.retryOwed:
 		return remaining(last, min(c.Spec.Data.Every(), flawedRetryDelay), now)
 	}

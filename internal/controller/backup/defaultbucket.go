@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"k8s.io/utils/lru"
+
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
 
@@ -70,18 +72,45 @@ func readS3Config(dir string) (settings, error) {
 	return s, nil
 }
 
+// Bucket describes the default bucket, as the files of Config.S3Config do.
+type Bucket struct{ URL, AccessKeyID, SecretAccessKey, Region, CA string }
+
+// ReadBucket reads the directory Config.S3Config.
+func ReadBucket(dir string) (Bucket, error) {
+	s, err := readS3Config(dir)
+	return Bucket{s.url, s.accessKeyID, s.secretAccessKey, s.region, s.ca}, err
+}
+
+// Files returns the contents of the directory Config.S3Config. An empty file counts as absent.
+func (b Bucket) Files() map[string]string {
+	return map[string]string{keyURL: b.URL, keyAccessKeyID: b.AccessKeyID, keySecretAccessKey: b.SecretAccessKey, keyRegion: b.Region, keyCA: b.CA}
+}
+
+// Open returns a client for the bucket, without contacting it.
+func (b Bucket) Open() (storage.Backend, error) {
+	return new(locations).newBucket(settings{url: b.URL, accessKeyID: b.AccessKeyID, secretAccessKey: b.SecretAccessKey, region: b.Region, ca: b.CA, trusted: true})
+}
+
 // CheckS3Config checks that the bucket of Config.S3Config can be listed, and returns its URL.
 func CheckS3Config(ctx context.Context, dir string) (string, error) {
-	s, err := readS3Config(dir)
+	b, err := ReadBucket(dir)
 	if err != nil {
 		return "", err
 	}
-	bucket, err := new(locations).newBucket(s)
+	bucket, err := b.Open()
 	if err != nil {
 		return "", err
 	}
 	_, err = bucket.List(ctx, ".check")
-	return s.url, err
+	return b.URL, err
+}
+
+// DefaultStorage returns the default location for a process without a controller. Config describes the first arguments.
+func DefaultStorage(directory, s3Config string, passwords []string) Storage {
+	return &locations{
+		directory: directory, s3Config: s3Config, buckets: lru.New(1),
+		passwords: func(context.Context, string) ([]string, error) { return passwords, nil },
+	}
 }
 
 // lacksAny reports whether a workspace's default location lacks one of the repositories.

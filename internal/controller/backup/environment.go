@@ -62,6 +62,8 @@ type Guest interface {
 	Prepare(ctx context.Context, script string, secret map[string][]byte) (guest.Preparation, error)
 	// Architecture returns the guest's processor architecture, or "" if the guest does not tell.
 	Architecture(ctx context.Context) (string, error)
+	// HasSecret reports whether the guest has received a Secret with this data.
+	HasSecret(ctx context.Context, data map[string][]byte) (bool, error)
 	// Ports returns the guest's listening ports.
 	Ports(ctx context.Context) (guest.Ports, error)
 	// Require returns client.ErrAgentTooOld if the agent lacks a capability.
@@ -81,7 +83,7 @@ type Environment struct {
 	Guests  Guests
 	Storage Storage
 	Clock   clock.PassiveClock
-	// Secrets is the source of the Secrets for data.prepare.
+	// Secrets is the source of the Secrets that guests receive.
 	Secrets Secrets
 	// DirectoryLost reports whether a workspace has the recovery key of another installation, but no
 	// backups in its default location.
@@ -89,8 +91,8 @@ type Environment struct {
 	// DirectoryEmptied reports whether a workspace's default location is empty although a guest has
 	// backups there.
 	DirectoryEmptied func(ctx context.Context, workspace string) (bool, error)
-	// Manifest returns the JSON of the Infra that declares a guest, or "" if there is none.
-	Manifest func(ctx context.Context, c *v1alpha1.ComputeContract) (string, error)
+	// Infra returns a copy of the Infra that has the name of a guest's repository.
+	Infra func(ctx context.Context, c *v1alpha1.ComputeContract) (*v1alpha1.Infra, error)
 	// Orphan returns the key of the live award that has the disk of the award with the given at-uri. It
 	// returns "" if there is none, or if a ComputeContract manages it.
 	Orphan func(ctx context.Context, workspace, award string) (string, error)

@@ -99,6 +99,17 @@ func (g *sshGuest) Prepare(ctx context.Context, script string, secret map[string
 	}
 }
 
+// HasSecret implements Guest.
+func (g *sshGuest) HasSecret(ctx context.Context, data map[string][]byte) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	settings, err := g.conn.Settings(ctx)
+	if !settings.DotKeys {
+		data, _ = guest.WithoutDotKeys(data)
+	}
+	return err == nil && settings.SecretsDigest == guest.DigestSecrets(data), err
+}
+
 // Ports implements Guest.
 func (g *sshGuest) Ports(ctx context.Context) (guest.Ports, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)

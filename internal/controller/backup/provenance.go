@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -26,18 +27,88 @@ const (
 	maxManifestBytes = 768 << 10
 )
 
-// withProvenance adds the guest's architecture, award and manifest to a snapshot. No backup fails for lack of a manifest.
-func (p *pass) withProvenance(ctx context.Context, s repository.Snapshot) repository.Snapshot {
+// provenance is what a recovery requires in addition to a backup's files.
+type provenance struct {
+	// manifest is the JSON of the guest's Infra, or "".
+	manifest string
+	// secret is the data of the guest's Secret. It is nil if the contract has none, or if keepsSecret is true.
+	secret map[string][]byte
+	// keepsSecret means that the guest's Secret is unknown, so the snapshot names that of the previous one.
+	keepsSecret bool
+}
+
+// readProvenance has no error, because no backup fails for lack of a manifest or a Secret.
+func (p *pass) readProvenance(ctx context.Context) provenance {
+	found := provenance{keepsSecret: true}
+	if p.Infra == nil || v1alpha1.ControllerOf(p.c) == nil {
+		return found
+	}
+	limited, cancel := context.WithTimeout(ctx, manifestTimeout)
+	defer cancel()
+	infra, err := p.Infra(limited, p.c)
+	if err == nil {
+		found.manifest, err = manifestOf(infra, p.c)
+	}
+	if found.manifest == "" {
+		klog.FromContext(ctx).Info("The backup gets no manifest", "err", err)
+		return found
+	}
+	ref := compute.SecretOf(&infra.Spec, path.Base(p.c.Spec.Backup.Repository))
+	if ref == nil || p.Secrets == nil {
+		return provenance{manifest: found.manifest}
+	}
+	data, err := p.Secrets.Secret(limited, p.key.Workspace, *ref)
+	if err == nil && p.guestHas(ctx, data) {
+		return provenance{manifest: found.manifest, secret: data}
+	}
+	return found
+}
+
+// guestHas reports whether the guest has a Secret. A backup must contain no other one: the data may not work with it,
+// and whoever can change spec.backups could obtain a Secret that was withheld from the guest.
+func (p *pass) guestHas(ctx context.Context, data map[string][]byte) bool {
+	if len(p.snapshots) > 0 && p.snapshots[0].Secret == p.repo.SecretID(data) {
+		return true
+	}
+	if p.task == taskRestore {
+		return false // The guest receives its Secret after its claim.
+	}
+	has, err := p.guest.HasSecret(ctx, data)
+	if err != nil {
+		// The error is not logged, because a guest's output can contain its Secret.
+		klog.FromContext(ctx).V(1).Info("The guest has not told which Secret it has")
+	}
+	return has
+}
+
+// commit adds a snapshot with the guest's architecture, award and provenance.
+func (p *pass) commit(ctx context.Context, w *repository.Writer, s repository.Snapshot, from provenance) (_ repository.Snapshot, err error) {
 	a := p.c.Status.Attempt
 	s.Architecture, p.data().Architecture = p.memory.architecture, p.memory.architecture
-	s.Award = market.URI(a.DID, recovery.AwardKey(recovery.KeyOf(a)))
-	if p.Manifest != nil {
-		var err error
-		if s.Manifest, err = p.Manifest(ctx, p.c); err != nil {
-			klog.FromContext(ctx).Info("The backup gets no manifest", "err", err)
+	s.Award, s.Manifest = market.URI(a.DID, recovery.AwardKey(recovery.KeyOf(a))), from.manifest
+	if from.secret != nil {
+		if s.Secret, err = w.SaveSecret(ctx, from.secret); err != nil {
+			return s, err
 		}
+	} else if from.keepsSecret && len(p.snapshots) > 0 {
+		s.Secret = p.snapshots[0].Secret
 	}
-	return s
+	return w.Commit(ctx, s)
+}
+
+// manifestOf returns the JSON of an Infra, or "" if the Infra does not declare the guest.
+func manifestOf(infra *v1alpha1.Infra, c *v1alpha1.ComputeContract) (string, error) {
+	contract := path.Base(c.Spec.Backup.Repository)
+	i := slices.IndexFunc(infra.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == contract })
+	if i < 0 || infra.UID != v1alpha1.ControllerOf(c).UID {
+		return "", nil
+	}
+	infra.Spec.Contracts[i].State = v1alpha1.ContractRequested // A final backup follows the release.
+	text, err := json.Marshal(compute.Manifest(infra))
+	if len(text) > maxManifestBytes {
+		return "", fmt.Errorf("the manifest has more than %d bytes", maxManifestBytes)
+	}
+	return string(text), err
 }
 
 // checkOrphan keeps a deployment that was created again from renting a guest while the guest of the newest
@@ -62,29 +133,13 @@ func (p *pass) checkOrphan(ctx context.Context) error {
 		"`kubectl infra adopt %s --award %s`, or end it with `kubectl infra orphans --release %[2]s`", strings.Replace(p.c.Spec.Backup.Repository, "/", " ", 1), award)
 }
 
-// manifest implements Environment.Manifest. It reads the server's cache, which requires no PDS.
-func (a *apiClient) manifest(ctx context.Context, c *v1alpha1.ComputeContract) (string, error) {
+// infra implements Environment.Infra. It reads the server's cache, which requires no PDS.
+func (a *apiClient) infra(ctx context.Context, c *v1alpha1.ComputeContract) (*v1alpha1.Infra, error) {
 	client, err := a.repos.Socialweb(framework.WorkspaceOf(c))
-	if err != nil || v1alpha1.ControllerOf(c) == nil {
-		return "", err
-	}
-	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
-	defer cancel()
-	name, contract, _ := strings.Cut(c.Spec.Backup.Repository, "/")
-	infra, err := client.Infras().Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	i := slices.IndexFunc(infra.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == contract })
-	if i < 0 || infra.UID != v1alpha1.ControllerOf(c).UID {
-		return "", nil
-	}
-	infra.Spec.Contracts[i].State = v1alpha1.ContractRequested // A final backup follows the release.
-	text, err := json.Marshal(compute.Manifest(infra))
-	if len(text) > maxManifestBytes {
-		return "", fmt.Errorf("the manifest has more than %d bytes", maxManifestBytes)
-	}
-	return string(text), err
+	return client.Infras().Get(ctx, path.Dir(c.Spec.Backup.Repository), metav1.GetOptions{ResourceVersion: "0"})
 }
 
 // orphan implements Environment.Orphan.

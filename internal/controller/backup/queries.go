@@ -3,12 +3,8 @@ package backup
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,10 +12,8 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
-	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 const (
@@ -48,9 +42,9 @@ func (c *Controller) answerQueries(ctx context.Context) {
 				defer cancel()
 				turn.Lock()
 				defer turn.Unlock()
-				answer, err := answerQuery(limited, c.reconciler.Storage, q)
+				answer, err := Answer(limited, c.reconciler.Storage, q.Workspace, q.BackupRequest)
 				if err != nil {
-					answer = recovery.BackupAnswer{Error: fmt.Sprintf("%.1000s", err)}
+					answer = recovery.BackupAnswer{Error: fmt.Sprintf("%.1000s", err), WrongPassword: errors.Is(err, repository.ErrWrongPassword)}
 				}
 				c.exchange(ctx, q.Workspace, recovery.QueryExchange{ID: q.ID, Answer: &answer})
 			})
@@ -70,57 +64,4 @@ func (c *Controller) exchange(ctx context.Context, workspace string, x recovery.
 		klog.FromContext(ctx).V(3).Info("Failed to receive or answer a query about backups", "err", err)
 	}
 	return next
-}
-
-func answerQuery(ctx context.Context, places Storage, q *recovery.PendingQuery) (answer recovery.BackupAnswer, err error) {
-	var secret *v1alpha1.SecretReference
-	if q.Secret.Name != "" {
-		secret = &q.Secret
-	}
-	location, passwords, err := places.Locate(ctx, q.Workspace, secret)
-	switch {
-	case secret == nil && q.Contract == "" && errors.Is(err, storage.ErrInvalidLocation):
-		return answer, nil // The installation has no default location.
-	case err != nil:
-		return answer, err
-	case q.Contract != "":
-		return describeRepository(ctx, storage.Sub(location, v1alpha1.BackupRepository(q.Name, q.Contract)), passwords)
-	}
-	files, err := location.List(ctx, cmp.Or(q.Name, "."))
-	for _, f := range files {
-		if dir, ok := strings.CutSuffix(path.Join(q.Name, f.Name), "/config"); ok && v1alpha1.CheckBackupRepository(dir) == nil {
-			answer.Repositories = append(answer.Repositories, recovery.BackupQuery{Name: path.Dir(dir), Contract: path.Base(dir), Secret: q.Secret})
-		}
-	}
-	return answer, err
-}
-
-func describeRepository(ctx context.Context, backend storage.Backend, passwords []string) (answer recovery.BackupAnswer, err error) {
-	var repo *repository.Repository
-	err = repository.ErrWrongPassword
-	for i := 0; i < len(passwords) && errors.Is(err, repository.ErrWrongPassword); i++ {
-		answer.KeyIndex = i
-		repo, err = repository.Open(ctx, backend, passwords[i:i+1], repository.Options{})
-	}
-	switch {
-	case errors.Is(err, repository.ErrNotFound):
-		return answer, nil
-	case errors.Is(err, repository.ErrWrongPassword):
-		return answer, fmt.Errorf("%w; import the recovery key of the installation that wrote these backups, or name their Secret with --secret", err)
-	case err != nil:
-		return answer, err
-	}
-	snapshots, err := repo.Snapshots(ctx)
-	if err != nil {
-		return answer, err
-	}
-	snapshots = slices.DeleteFunc(snapshots, func(s repository.Snapshot) bool { return !s.CopyOf.IsZero() })
-	for part := range slices.Chunk(snapshots[:min(len(snapshots), recovery.MaxAnsweredBackups)], v1alpha1.MaxListedBackups) {
-		answer.Backups = append(answer.Backups, listed(part)...)
-	}
-	manifest, err := repo.Manifest(ctx, snapshots)
-	if err == nil && manifest != "" && len(manifest) <= maxManifestBytes {
-		err = json.Unmarshal([]byte(manifest), &answer.Manifest)
-	}
-	return answer, err
 }

@@ -26,6 +26,7 @@ type Reconciler struct {
 	downloads repository.Cache
 	memories  sync.Map // Key → *memory, which only the key's reconcile uses
 	suspected sync.Map // Key → true, until the contract has learned that its repository is damaged
+	outdated  sync.Map // Key → time.Time, until the contract has learned that its newest backup is outdated
 }
 
 // NewReconciler returns a Reconciler that uses env.
@@ -36,6 +37,15 @@ func NewReconciler(env *Environment) *Reconciler { return &Reconciler{Environmen
 func (r *Reconciler) Changed(k Key, was, is *v1alpha1.ComputeContract) {
 	if is == nil || was != nil && instructionOf(was) != instructionOf(is) {
 		r.running.interrupt(k, is)
+	}
+}
+
+// Outdated schedules a backup, because a guest has received a new Secret or its manifest has changed. If the process
+// ends first, the next scheduled backup contains the change.
+func (r *Reconciler) Outdated(k Key) {
+	r.outdated.Store(k, r.Clock.Now())
+	if r.Enqueue != nil {
+		r.Enqueue(k)
 	}
 }
 
@@ -57,6 +67,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	if framework.IsGone(err) || err == nil && !compute.DeclaresData(stored) && stored.Status.Data == nil {
 		r.memories.Delete(k)
 		r.suspected.Delete(k)
+		r.outdated.Delete(k)
 		return time.Time{}, nil
 	}
 	if err != nil {
@@ -100,6 +111,9 @@ func (r *Reconciler) recall(k Key, c *v1alpha1.ComputeContract) *memory {
 	}
 	if _, suspected := r.suspected.LoadAndDelete(k); suspected && m.damage == "" {
 		m.maintenanceOwed, m.maintainedAt = true, time.Time{}
+	}
+	if at, outdated := r.outdated.LoadAndDelete(k); outdated {
+		m.outdatedAt = at.(time.Time)
 	}
 	in, status := inputsOf(c), compute.Data(c)
 	status.Progress, m.status.Progress = nil, nil

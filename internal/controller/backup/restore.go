@@ -263,7 +263,7 @@ func (p *pass) claim(ctx context.Context, claim repository.Snapshot, before pred
 		return err
 	}
 	claim.Kind, claim.Generation, claim.AuthorizedKey = repository.Claim, p.snapshots.Generation()+1, p.c.Status.Attempt.AuthorizedKey
-	if claim, err = w.Commit(ctx, p.withProvenance(ctx, claim)); err != nil {
+	if claim, err = p.commit(ctx, w, claim, p.readProvenance(ctx)); err != nil {
 		return err
 	}
 	p.added(claim)

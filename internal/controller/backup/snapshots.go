@@ -78,6 +78,7 @@ func (p *pass) added(s repository.Snapshot) {
 	if len(p.snapshots) > 0 && day(p.snapshots[0].Time) != day(s.Time) {
 		p.memory.maintenanceOwed = true
 	}
+	p.memory.outdatedAt = time.Time{}
 	p.snapshots = slices.Insert(p.snapshots, 0, s)
 	p.memory.backedUpAt, p.memory.repairOwed, p.memory.full, p.memory.sizeBefore = p.began, false, false, 0
 	p.recordSnapshots()

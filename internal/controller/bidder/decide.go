@@ -38,6 +38,8 @@ func (s *Observed) decide() Decision {
 	switch {
 	case s.Unlinked != nil:
 		return s.link()
+	case s.reportedLost():
+		return s.setState(market.ReceiptFailed, "the guest is lost")
 	case d != nil && awaitsLedger(d) && (r == nil || !market.IsFinal(r.Value.State)):
 		return Decision{Problem: reasonDeploymentMissing}
 	case r != nil && r.Value.Claimant != claimant(s.Offer):

@@ -84,6 +84,7 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 		return time.Time{}, nil
 	}
 	r.enqueueAll(r.declined.observe(k, o, r.API.Guests(k)))
+	r.enqueueAll(r.problems.named(k, lostGuests(o)))
 	if first := r.conflictingOffer(k, o); first != nil {
 		return time.Time{}, r.yieldTo(ctx, k, o, first)
 	}

@@ -76,6 +76,18 @@ func (p *problems) of(offer Key) map[string]*Key {
 	return out
 }
 
+// named returns the keys of an offer's blocked requests whose receipts have one of the record keys.
+func (p *problems) named(offer Key, receipts []string) (keys []Key) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for k := range p.reasons {
+		if k.offerKey() == offer && slices.Contains(receipts, market.BidKey(k.rfpURI())) {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
 // forget drops the reasons of a deleted offer.
 func (p *problems) forget(offer Key) {
 	p.mu.Lock()
@@ -108,7 +120,8 @@ func (r *offerReconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alph
 	switch missing := found[reasonDeploymentMissing]; {
 	case found[reasonUnknownClaimant] != nil:
 		c.Reason, c.Message = reasonUnknownClaimant, fmt.Sprintf(
-			"the account holds guests that are older than this offer: unless another installation hosts them, run `kubectl infra rebuild --offer %s`", o.Name)
+			"the account holds guests that are older than this offer: unless another installation hosts them, run `kubectl infra rebuild --offer %s`, "+
+				"or `kubectl infra recover` if their machine is lost", o.Name)
 	case missing != nil:
 		c.Reason, c.Message = reasonDeploymentMissing, fmt.Sprintf(
 			"ManagedDeployment %s was lost and has not been rebuilt from the ledger yet: check its Ready condition, or raise the TenantQuota of %.256q if the deployment does not exist",

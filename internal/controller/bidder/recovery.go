@@ -2,6 +2,7 @@ package bidder
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -21,6 +22,7 @@ const (
 	codeDiskLost        = "DiskLost"
 	codeDiskNotKept     = "DiskNotKept"
 	codeLedgerAhead     = "LedgerAhead"
+	codeLedgerMissing   = "LedgerMissing"
 	codeProviderUnknown = "ProviderUnknown"
 	codePortTaken       = "PortTaken"
 )
@@ -39,6 +41,21 @@ func (s *Observed) recreate() Decision {
 func awaitsLedger(d *v1alpha1.ManagedDeployment) bool {
 	return annotation.Enabled(d.Annotations[v1alpha1.AnnotationRebuild]) && d.DeletionTimestamp == nil && d.Spec.KeptDisk == "" &&
 		len(d.Status.Guests) == 0 && d.Status.DiagnosticCode != codeIdentityUsed
+}
+
+// lostGuests returns the keys of the receipts whose guests the operator has given up.
+func lostGuests(o *v1alpha1.ComputeOffer) []string {
+	return strings.Split(o.Annotations[v1alpha1.AnnotationLostGuests], ",")
+}
+
+// reportedLost reports whether the operator has given up a guest of an earlier offer, and no ledger has appeared.
+func (s *Observed) reportedLost() bool {
+	r, d := s.Receipt, s.Deployment
+	if r == nil || market.IsFinal(r.Value.State) || r.Value.Claimant == claimant(s.Offer) {
+		return false
+	}
+	noLedger := d == nil || awaitsLedger(d) && d.Status.DiagnosticCode == codeLedgerMissing
+	return noLedger && slices.Contains(lostGuests(s.Offer), market.BidKey(r.Value.Rfp.Uri))
 }
 
 // link attaches a recreated deployment to the offer. It requires proof that the deployment's guest

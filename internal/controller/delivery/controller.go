@@ -45,6 +45,8 @@ type Config struct {
 	Secrets Secrets
 	// Bidders returns the installation's current bidders.
 	Bidders func() []string
+	// SecretDelivered, if set, is called after a guest has received a new version of its Secret.
+	SecretDelivered func(*v1alpha1.ComputeContract)
 }
 
 type key = framework.ContractKey
@@ -73,6 +75,7 @@ func New(config Config) (*Controller, error) {
 		runner: framework.NewRunner[key]("infra_delivery", workers, clock.RealClock{}),
 	}
 	c.reconciler = NewReconciler(c, config.Secrets, config.Bidders, clock.RealClock{})
+	c.reconciler.secretDelivered = config.SecretDelivered
 	return c, nil
 }
 

@@ -73,6 +73,8 @@ type Reconciler struct {
 	bidders  func() []string
 	clock    clock.PassiveClock
 	memories sync.Map // key → *memory, which only the key's reconcile uses
+	// secretDelivered is Config.SecretDelivered.
+	secretDelivered func(*v1alpha1.ComputeContract)
 }
 
 // memory is what the controller knows about a guest in addition to its status.
@@ -129,6 +131,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, k key) (requeueAt time.Time,
 		}
 		m.attempts[kind.condition] = a
 		report(&conditions, kind.condition, a.outcome)
+	}
+	if s.secretChanged && r.secretDelivered != nil {
+		r.secretDelivered(c)
 	}
 	if items[v1alpha1.ConditionSecretCurrent] != nil {
 		due = append(due, m.secret.expiresAt)

@@ -83,6 +83,7 @@ func (x secret) deliver(ctx context.Context, s *session) (outcome, error) {
 		if settings, err = s.agent.Update(ctx, guest.Update{Revision: settings.Revision, Secrets: files}); err != nil {
 			return outcome{}, err
 		}
+		s.secretChanged = true
 	}
 	switch {
 	case len(omitted) > 0:

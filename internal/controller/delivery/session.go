@@ -15,10 +15,12 @@ type Agent interface {
 
 // session is the connection that the items of one reconcile share. It borrows one at the first use.
 type session struct {
-	borrow  func(context.Context) (Agent, func(), error)
-	agent   Agent
-	release func()
-	err     error
+	// secretChanged is true if the guest has received a new version of its Secret.
+	secretChanged bool
+	borrow        func(context.Context) (Agent, func(), error)
+	agent         Agent
+	release       func()
+	err           error
 }
 
 // open must succeed before the agent is used.

@@ -52,6 +52,19 @@ func (s *Store) Secret(_ context.Context, _ string, ref v1alpha1.SecretReference
 	return s.data(ref.Name)
 }
 
+// Replace changes the data of an existing Secret.
+func (s *Store) Replace(ctx context.Context, name string, data map[string][]byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	secret, err := s.read("", name)
+	if err != nil {
+		return err
+	}
+	old := secret.Data
+	secret.Data = data
+	return s.write(ctx, secret, old)
+}
+
 // data reads the files of a Secret.
 func (s *Store) data(name string) (map[string][]byte, error) {
 	return requester.DirectorySecrets(s.Dir).Read(name, func(key string) bool {

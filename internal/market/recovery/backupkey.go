@@ -2,6 +2,9 @@ package recovery
 
 import (
 	"context"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 
 	"k8s.io/klog/v2"
@@ -31,4 +34,12 @@ func (c Client) BackupPasswords(ctx context.Context) ([]string, error) {
 		return nil, errors.New("the server returned no backup password")
 	}
 	return response.Passwords, nil
+}
+
+// BackupPassword derives a workspace's password from a recovery key. The password reveals neither
+// the key, nor an SSH authority, nor another workspace's password. Existing repositories depend on
+// the result, so it must never change.
+func BackupPassword(key []byte, workspace string) (string, error) {
+	password, err := hkdf.Key(sha256.New, key, nil, "backup password of "+workspace, sha256.Size)
+	return hex.EncodeToString(password), err
 }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/klog/v2"
+
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -31,6 +34,20 @@ type BackupQuery struct {
 	Secret v1alpha1.SecretReference `json:"secret,omitzero"`
 }
 
+// BackupRequest is a BackupQuery with the options of a recovery.
+type BackupRequest struct {
+	BackupQuery
+	// Passwords are tried after those of the location, so that a recovery key can be tested before its import.
+	Passwords []string `json:"passwords,omitempty"`
+	// Verify makes the query fail if the backup for a new guest is damaged.
+	Verify bool `json:"verify,omitempty"`
+	// ReadSecret asks for BackupAnswer.SealedSecret instead of the list and the manifest.
+	ReadSecret bool `json:"readSecret,omitempty"`
+}
+
+// CauseWrongPassword is the cause in the error of a query if no password opens the repository.
+const CauseWrongPassword metav1.CauseType = "WrongPassword"
+
 // BackupAnswer describes one repository, or names several.
 type BackupAnswer struct {
 	// Repositories contains the query for each repository. Of two entries for a contract, the later one applies.
@@ -41,13 +58,19 @@ type BackupAnswer struct {
 	Manifest *v1alpha1.Infra `json:"manifest,omitempty"`
 	// KeyIndex is the position of the repository's password in [BackupKeyResponse].
 	KeyIndex int `json:"keyIndex,omitempty"`
+	// Award is the at-uri of the award of the newest backup's guest. It is empty if an early release wrote the backup.
+	Award string `json:"award,omitempty"`
+	// SealedSecret is nil if the newest backup has no Secret. See [StoredSecret].
+	SealedSecret []byte `json:"sealedSecret,omitempty"`
+	// WrongPassword is true if Error means that no password opens the repository.
+	WrongPassword bool `json:"wrongPassword,omitempty"`
 	// Error explains why the requester cannot read the storage. The server turns it into a 503.
 	Error string `json:"error,omitempty"`
 }
 
 // PendingQuery is a query that waits for the requester.
 type PendingQuery struct {
-	BackupQuery
+	BackupRequest
 	ID        int64  `json:"id"`
 	Workspace string `json:"workspace"`
 }
@@ -61,13 +84,20 @@ type QueryExchange struct {
 }
 
 // QueryBackups reads the backup storage.
-func (c Client) QueryBackups(ctx context.Context, q BackupQuery) (answer BackupAnswer, err error) {
+func (c Client) QueryBackups(ctx context.Context, q BackupQuery) (BackupAnswer, error) {
+	return c.RequestBackups(ctx, BackupRequest{BackupQuery: q})
+}
+
+// RequestBackups is QueryBackups with options.
+func (c Client) RequestBackups(ctx context.Context, q BackupRequest) (answer BackupAnswer, err error) {
+	ctx = klog.NewContext(ctx, klog.Logger{}) // At high verbosity, client-go would log the passwords.
 	err = call(ctx, c.API.Post().Resource("computecontracts").Name(AllContracts).SubResource(SubresourceBackupStorage).MaxRetries(0), q, &answer)
 	return answer, err
 }
 
 // ExchangeQuery returns nil if it has delivered an answer, or if no query has arrived.
 func (c Client) ExchangeQuery(ctx context.Context, x QueryExchange) (next *PendingQuery, err error) {
+	ctx = klog.NewContext(ctx, klog.Logger{}) // A query can contain passwords.
 	err = call(ctx, c.API.Post().Resource("computecontracts").Name(AllContracts).SubResource(SubresourceBackupQueries), x, &next)
 	return next, err
 }

@@ -16,7 +16,7 @@ const (
 	// SubresourceEvidence answers a [Query] with [Evidence].
 	SubresourceEvidence = "evidence"
 	// SubresourceGuests returns a [GuestList]. If the request has the parameter "kept", the list
-	// contains kept disks instead of guests.
+	// contains kept disks instead of guests. With the parameter "history", it contains all rentals.
 	SubresourceGuests = "guests"
 	// SubresourceTakeover moves the executor claim to the AtprotoRepo.
 	SubresourceTakeover = "takeover"
@@ -38,8 +38,9 @@ const AllContracts = "-"
 
 // GuestList contains the live awards of an account, or its kept disks.
 type GuestList struct {
-	Guests []Guest    `json:"guests"`
-	Kept   []KeptDisk `json:"kept,omitzero"`
+	Guests  []Guest    `json:"guests"`
+	Kept    []KeptDisk `json:"kept,omitzero"`
+	History []Rental   `json:"history,omitzero"`
 }
 
 // AdoptRequest binds an orphan or a kept disk to a contract of a deployment.
@@ -70,12 +71,16 @@ type ReleaseRequest struct {
 // KeyRequest adds keys to the server's key ring. A request without keys exports the ring.
 type KeyRequest struct {
 	Import [][]byte `json:"import,omitempty"`
+	// Check asks only for KeyResponse.NeverExported.
+	Check bool `json:"check,omitempty"`
 }
 
 // KeyResponse contains the exported keys, or the number of imported keys that were new.
 type KeyResponse struct {
 	Keys  [][]byte `json:"keys,omitempty"`
 	Added int      `json:"added,omitempty"`
+	// NeverExported is true if nobody has exported the server's own key. It is false for a key of an earlier release.
+	NeverExported bool `json:"neverExported,omitempty"`
 }
 
 // Client calls the recovery subresources of one workspace.

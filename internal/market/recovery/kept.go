@@ -96,7 +96,11 @@ func (a Account) KeptDisks(ctx context.Context, hosts Hosts, contracts []v1alpha
 		}
 		return ptr.Deref(d.origin.KeepSeconds, 1) == 0 || d.user(contracts) != nil
 	})
-	receipts := a.readReceipts(ctx, hosts, disks)
+	var awards []Award
+	for i := range disks {
+		awards = append(awards, disks[i].awards...)
+	}
+	receipts := a.readReceipts(ctx, hosts, awards)
 	for i := range disks {
 		if d := &disks[i]; d.user(contracts) != nil {
 			d.State, d.Award = DiskInUse, *d.user(contracts)
@@ -200,15 +204,13 @@ func (d *KeptDisk) observe(a Account, receipts map[string]*atproto.Record, now t
 	}
 }
 
-// readReceipts returns the receipts of the disks, as a map from award key to receipt. If a receipt
+// readReceipts returns the receipts of awards, as a map from award key to receipt. If a receipt
 // does not exist, its value is nil. If a receipt could not be read, its key is missing from the
 // map.
-func (a Account) readReceipts(ctx context.Context, hosts Hosts, disks []KeptDisk) map[string]*atproto.Record {
+func (a Account) readReceipts(ctx context.Context, hosts Hosts, all []Award) map[string]*atproto.Record {
 	byHost := map[string][]string{}
-	for i := range disks {
-		for _, award := range disks[i].awards {
-			byHost[award.Bidder] = append(byHost[award.Bidder], award.Key)
-		}
+	for _, award := range all {
+		byHost[award.Bidder] = append(byHost[award.Bidder], award.Key)
 	}
 	var mu sync.Mutex // guards receipts
 	receipts := map[string]*atproto.Record{}

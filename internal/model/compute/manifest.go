@@ -67,3 +67,28 @@ func userKeys(all map[string]string) map[string]string {
 	})
 	return kept
 }
+
+// SecretOf returns the Secret that a spec binds to a contract, or nil.
+func SecretOf(spec *v1alpha1.InfraSpec, contract string) *v1alpha1.SecretReference {
+	for i := range spec.Secrets {
+		if spec.Secrets[i].Contract == contract {
+			return &spec.Secrets[i].SecretRef
+		}
+	}
+	return nil
+}
+
+// StageManifest changes a manifest so that its creation rents no guest, and returns the number of contracts that
+// were requested. A record that may still exist would replace the staged contracts, so such an Infra becomes private.
+func StageManifest(infra *v1alpha1.Infra) (requested int) {
+	for i := range infra.Spec.Contracts {
+		if c := &infra.Spec.Contracts[i]; c.State == v1alpha1.ContractRequested {
+			c.State = v1alpha1.ContractStaged
+			requested++
+		}
+	}
+	if r := infra.Spec.Record; r != nil && (r.URI != "" || r.DeletionPolicy == v1alpha1.DeletionRetain) {
+		infra.Spec.Record, infra.Spec.Private = nil, new(true)
+	}
+	return requested
+}

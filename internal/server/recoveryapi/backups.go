@@ -2,9 +2,6 @@ package recoveryapi
 
 import (
 	"context"
-	"crypto/hkdf"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,19 +28,11 @@ func (s *Server) backupKeys(ctx context.Context, name string, _ none) (any, erro
 	}
 	response := recovery.BackupKeyResponse{Passwords: make([]string, len(keys))}
 	for i, key := range keys {
-		if response.Passwords[i], err = backupPassword(key, workspaceOf(ctx)); err != nil {
+		if response.Passwords[i], err = recovery.BackupPassword(key, workspaceOf(ctx)); err != nil {
 			return nil, err
 		}
 	}
 	return response, nil
-}
-
-// backupPassword derives a workspace's password from a recovery key. The password reveals neither
-// the key, nor an SSH authority, nor another workspace's password. Existing repositories depend on
-// the result, so it must never change.
-func backupPassword(key []byte, workspace string) (string, error) {
-	password, err := hkdf.Key(sha256.New, key, nil, "backup password of "+workspace, sha256.Size)
-	return hex.EncodeToString(password), err
 }
 
 // instructions lists the annotations that the backup subresource can set.

@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/ptr"
@@ -32,7 +33,13 @@ func queryName(ctx context.Context, id int64) string {
 	return fmt.Sprintf("%s/%016x", workspaceOf(ctx), id)
 }
 
-func validateQuery(q recovery.BackupQuery) error {
+// maxQueryPasswords limits the work of a query, because each password takes about 0.1 s to try.
+const maxQueryPasswords = 32
+
+func validateQuery(q recovery.BackupRequest) error {
+	if len(q.Passwords) > maxQueryPasswords {
+		return apierrors.NewBadRequest(fmt.Sprintf("passwords has %d entries: use at most %d", len(q.Passwords), maxQueryPasswords))
+	}
 	for field, value := range map[string]string{"name": q.Name, "contract": q.Contract, "secret.name": q.Secret.Name, "secret.namespace": q.Secret.Namespace} {
 		if value != "" && len(validation.IsDNS1123Subdomain(value)) > 0 {
 			return apierrors.NewBadRequest(fmt.Sprintf("%s %.100q is not a valid name: use lower case letters, digits, '-' and '.'", field, value))
@@ -45,16 +52,20 @@ func validateQuery(q recovery.BackupQuery) error {
 }
 
 // queryBackups answers a user's query about the backup storage.
-func (s *Server) queryBackups(ctx context.Context, _ string, q recovery.BackupQuery) (any, error) {
+func (s *Server) queryBackups(ctx context.Context, _ string, q recovery.BackupRequest) (any, error) {
 	if err := cmp.Or(validateQuery(q), s.mayRestore(ctx, q.Secret)); err != nil {
 		return nil, err
 	}
 	answer, err := s.askRequester(ctx, q)
-	if err == nil && answer.Error != "" {
-		err = errors.New(answer.Error)
-	}
 	if err != nil {
-		return nil, apierrors.NewServiceUnavailable("cannot read the backup storage: " + err.Error())
+		answer = &recovery.BackupAnswer{Error: err.Error()}
+	}
+	if answer.Error != "" {
+		failure := apierrors.NewServiceUnavailable("cannot read the backup storage: " + answer.Error)
+		if answer.WrongPassword {
+			failure.ErrStatus.Details = &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: recovery.CauseWrongPassword}}}
+		}
+		return nil, failure
 	}
 	if q.Contract != "" || q.Secret.Name != "" {
 		return answer, nil
@@ -73,7 +84,7 @@ func (s *Server) queryBackups(ctx context.Context, _ string, q recovery.BackupQu
 	return answer, err
 }
 
-func (s *Server) askRequester(ctx context.Context, q recovery.BackupQuery) (*recovery.BackupAnswer, error) {
+func (s *Server) askRequester(ctx context.Context, q recovery.BackupRequest) (*recovery.BackupAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, recovery.BackupQueryTimeout)
 	defer cancel()
 	if readers, _, err := documents[none](s, readersDirectory).List(ctx, ""); len(readers) == 0 {
@@ -83,7 +94,7 @@ func (s *Server) askRequester(ctx context.Context, q recovery.BackupQuery) (*rec
 	if err != nil {
 		return nil, err
 	}
-	pending := recovery.PendingQuery{BackupQuery: q, ID: int64(lease.ID), Workspace: workspaceOf(ctx)}
+	pending := recovery.PendingQuery{BackupRequest: q, ID: int64(lease.ID), Workspace: workspaceOf(ctx)}
 	name := queryName(ctx, pending.ID)
 	if err := documents[recovery.PendingQuery](s, queriesDirectory).Create(ctx, name, pending, clientv3.WithLease(lease.ID)); err != nil {
 		return nil, err

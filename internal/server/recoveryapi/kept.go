@@ -20,12 +20,13 @@ const hostsTimeout = 20 * time.Second
 
 // guestsQuery contains the parameters of the "guests" subresource.
 type guestsQuery struct {
-	kept  bool
-	award string
+	kept, history bool
+	award         string
 }
 
 func (q *guestsQuery) readQuery(values url.Values) {
 	q.kept, q.award = values.Get("kept") == "true", values.Get("award")
+	q.history = values.Get("history") == "true"
 }
 
 func (s *Server) keptDisks(ctx context.Context, account recovery.Account, award string) (any, error) {

@@ -21,8 +21,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// maxBody limits the size of a request in bytes. The answer to a backup query can contain a manifest.
-const maxBody = 1280 << 10
+// maxBody limits the size of a request in bytes. The answer to a backup query can contain a Secret of 1 MiB in base64.
+const maxBody = 1440 << 10
 
 // endpoint is a subresource that takes and returns plain JSON. It is a rest.Connecter, because the
 // request and response bodies can contain secret keys. The bodies of a Connecter reach neither the
@@ -86,7 +86,7 @@ func (s *Server) Install(resources map[string]rest.Storage) {
 		resources["computecontracts/"+recovery.SubresourceKey] = endpoint[recovery.KeyRequest]{contract, http.MethodPost, s.keys}
 		resources["computecontracts/"+recovery.SubresourceBackupKey] = endpoint[none]{contract, http.MethodPost, s.backupKeys}
 		resources["computecontracts/"+recovery.SubresourceBackup] = endpoint[recovery.Instruction]{contract, http.MethodPost, s.instruct}
-		resources["computecontracts/"+recovery.SubresourceBackupStorage] = endpoint[recovery.BackupQuery]{contract, http.MethodPost, s.queryBackups}
+		resources["computecontracts/"+recovery.SubresourceBackupStorage] = endpoint[recovery.BackupRequest]{contract, http.MethodPost, s.queryBackups}
 		resources["computecontracts/"+recovery.SubresourceBackupQueries] = endpoint[recovery.QueryExchange]{contract, http.MethodPost, s.exchangeQuery}
 	}
 }

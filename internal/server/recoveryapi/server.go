@@ -107,6 +107,10 @@ func (s *Server) guests(ctx context.Context, name string, query guestsQuery) (an
 	if query.kept {
 		return s.keptDisks(ctx, account, query.award)
 	}
+	if query.history {
+		history, err := account.History(ctx, s.hosts())
+		return recovery.GuestList{Guests: []recovery.Guest{}, History: history}, err
+	}
 	guests, err := account.Guests(ctx)
 	return recovery.GuestList{Guests: guests}, err
 }
@@ -138,8 +142,12 @@ func (s *Server) keys(ctx context.Context, name string, request recovery.KeyRequ
 	if name != recovery.AllContracts {
 		return nil, apierrors.NewBadRequest(fmt.Sprintf("name %q: a recovery key applies to all ComputeContracts, use %q", name, recovery.AllContracts))
 	}
+	if request.Check {
+		never, err := s.Secrets.NeverExported(ctx, computecontract.AuthoritySecret)
+		return recovery.KeyResponse{NeverExported: never}, err
+	}
 	if request.Import == nil {
-		keys, err := s.Secrets.Ring(ctx, computecontract.AuthoritySecret)
+		keys, err := s.Secrets.Export(ctx, computecontract.AuthoritySecret)
 		return recovery.KeyResponse{Keys: keys}, err
 	}
 	for i, key := range request.Import {

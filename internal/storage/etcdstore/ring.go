@@ -64,3 +64,24 @@ func (s *Secrets) AddToRing(ctx context.Context, name string, secrets [][]byte) 
 	}
 	return added, nil
 }
+
+// unexportedKey returns the key of a marker that exists from the creation of a secret until its first export.
+func (s *Secrets) unexportedKey(name string) string { return s.Prefix + "/unexported/" + name }
+
+// Export is like Ring, and records that a user has received the secrets.
+func (s *Secrets) Export(ctx context.Context, name string) ([][]byte, error) {
+	ring, err := s.Ring(ctx, name)
+	if err == nil {
+		_, _ = s.Etcd.Delete(ctx, s.unexportedKey(name)) // A store that is full must not withhold the key.
+	}
+	return ring, err
+}
+
+// NeverExported reports whether a secret has not been exported since it was created.
+func (s *Secrets) NeverExported(ctx context.Context, name string) (bool, error) {
+	if _, err := s.Secret(ctx, name); err != nil {
+		return false, err
+	}
+	response, err := s.Etcd.Get(ctx, s.unexportedKey(name))
+	return err == nil && len(response.Kvs) > 0, err
+}

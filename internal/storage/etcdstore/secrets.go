@@ -42,7 +42,11 @@ func (s *Secrets) Secret(ctx context.Context, name string) ([]byte, error) {
 			if err != nil {
 				return nil, fmt.Errorf("secret %s: %w", name, err)
 			}
-			put, err := s.Etcd.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).Then(clientv3.OpPut(key, string(sealed))).Commit()
+			writes := []clientv3.Op{clientv3.OpPut(key, string(sealed))}
+			if revision == 0 {
+				writes = append(writes, clientv3.OpPut(s.unexportedKey(name), ""))
+			}
+			put, err := s.Etcd.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).Then(writes...).Commit()
 			if err != nil {
 				return nil, fmt.Errorf("secret %s: %w", name, err)
 			}

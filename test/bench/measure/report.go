@@ -26,6 +26,7 @@ const (
 	Backups     = "Backups"
 	Services    = "Packaged services"
 	Compose     = "Compose projects"
+	Recovery    = "Recovery"
 	Notify      = "Notifications"
 	Names       = "HTTPS names"
 	Console     = "Console"

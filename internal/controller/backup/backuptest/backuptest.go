@@ -2,6 +2,7 @@
 package backuptest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ func (s *Storage) Locate(context.Context, string, *v1alpha1.SecretReference) (st
 
 // Guest implements backup.Guest. Each declared path is one file. A Guest is not safe for concurrent use.
 type Guest struct {
+	// Delivered is the Secret that the guest has.
+	Delivered map[string][]byte
 	// Machine is the guest's architecture.
 	Machine string
 	// Files maps each path to its content.
@@ -79,6 +82,11 @@ func (g *Guest) Configured(ctx context.Context) (bool, error) {
 func (g *Guest) Prepare(ctx context.Context, _ string, secret map[string][]byte) (guest.Preparation, error) {
 	g.PreparedWith = secret
 	return g.Preparation, g.before(ctx, "Prepare")
+}
+
+// HasSecret implements backup.Guest.
+func (g *Guest) HasSecret(_ context.Context, data map[string][]byte) (bool, error) {
+	return maps.EqualFunc(g.Delivered, data, bytes.Equal), nil
 }
 
 // Ports implements backup.Guest.

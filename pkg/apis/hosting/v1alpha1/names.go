@@ -48,6 +48,11 @@ const AnnotationHost = "hosting.socialweb.computer/host"
 // not need to remove names from the list.
 const AnnotationDeleteKeptDisks = "hosting.socialweb.computer/delete-kept-disks"
 
+// AnnotationLostGuests on a ComputeOffer is a comma-separated list of the record keys of receipts that an earlier
+// offer of the account wrote. If this installation has no ledger for such a guest, the bidder publishes that the guest
+// is lost. That also ends the guest if its machine returns.
+const AnnotationLostGuests = "hosting.socialweb.computer/lost-guests"
+
 // LabelOffer names the ComputeOffer that a ManagedDeployment belongs to.
 const LabelOffer = "hosting.socialweb.computer/offer"
 

@@ -1,0 +1,126 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// inspect verifies the backup for a new guest, and prepares the contract's Secret.
+func (r *Rescue) inspect(ctx context.Context, item *recoverplan.Item) (err error) {
+	if item.State != recoverplan.Adopted && !item.State.NewGuest() {
+		return nil
+	}
+	ref, q := item.Secret(), r.request(item.Ref)
+	q.Verify, q.ReadSecret = item.State.NewGuest(), ref != nil
+	var answer recovery.BackupAnswer
+	if item.Backup != nil && (q.Verify || q.ReadSecret) {
+		if answer, err = r.Client.Recovery().RequestBackups(ctx, q); err != nil {
+			return err
+		}
+	}
+	if ref == nil {
+		return nil
+	}
+	secret, err := r.openSecret(ctx, item, answer.SealedSecret)
+	if err != nil {
+		return err
+	}
+	existing, err := r.Client.secret(ctx, *ref)
+	switch {
+	case err != nil:
+		return err
+	case existing == nil && secret == nil:
+		r.facts.LacksSecret[item.Ref] = true
+		if item.State == recoverplan.Adopted {
+			r.warn("the backup of %s has no Secret: the guest keeps its files, but create the Secret %s again", item.Ref, ref.Name)
+		}
+	case existing == nil:
+		r.secrets[item.Ref] = secret
+	case secret != nil && !maps.EqualFunc(existing.Data, secret.Data, bytes.Equal):
+		r.warn("the Secret %s differs from the one in the backup of %s, and is kept: to use the backup's, delete it first", ref.Name, item.Ref)
+	}
+	return nil
+}
+
+func (r *Rescue) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// openSecret returns the object for a sealed Secret, or nil if the backup has none.
+func (r *Rescue) openSecret(ctx context.Context, item *recoverplan.Item, sealed []byte) (*corev1.Secret, error) {
+	if sealed == nil {
+		return nil, nil
+	}
+	known, err := r.knownPasswords(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("reading its Secret requires the backups' password: %w", err)
+	}
+	stored, err := recovery.OpenSecret(sealed, append(r.passwords(), known...))
+	if err != nil {
+		return nil, err
+	}
+	isProject := AsDeployment(item.Manifest).IsProject()
+	if stored.ArchiveOnly {
+		if !isProject {
+			return nil, nil
+		}
+		if stored.Data, err = r.CompleteProject(stored.Data); err != nil {
+			return nil, err
+		}
+		r.warn("the backup of %s is from an earlier release, and has no registry credentials: if the project needs them, deploy it again", item.Name)
+	}
+	secret := (&Project{SecretRef: withNamespace(*item.Secret())}).SecretWith(stored.Data)
+	if !isProject {
+		delete(secret.Labels, LabelProject)
+	}
+	return secret, nil
+}
+
+// knownPasswords returns the passwords that the installation has for the location.
+func (r *Rescue) knownPasswords(ctx context.Context) ([]string, error) {
+	if r.Location.Name == "" {
+		return r.Client.Recovery().BackupPasswords(ctx)
+	}
+	location, err := r.Client.secret(ctx, r.Location)
+	if location == nil {
+		return nil, err
+	}
+	return []string{strings.TrimSpace(string(location.Data["password"]))}, nil
+}
+
+func withNamespace(ref v1alpha1.SecretReference) v1alpha1.SecretReference {
+	ref.Namespace = cmp.Or(ref.Namespace, metav1.NamespaceDefault)
+	return ref
+}
+
+// createSecret never replaces a Secret.
+func (r *Rescue) createSecret(ctx context.Context, secret *corev1.Secret) error {
+	if secret == nil {
+		return nil
+	}
+	body, err := json.Marshal(secret)
+	if err != nil {
+		return err
+	}
+	ctx = klog.NewContext(ctx, klog.Logger{}) // At high verbosity, client-go would log the data.
+	err = r.Client.API.RESTClient().Post().AbsPath(secretPath(v1alpha1.SecretReference{Namespace: secret.Namespace})).
+		Param("fieldManager", "kubectl-infra").SetHeader("Content-Type", "application/json").Body(body).Do(ctx).Error()
+	if apierrors.IsAlreadyExists(err) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,46 @@
+package client
+
+import (
+	"context"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// AnnotationBackupsOnSameDisk is "true" on the ComputeOffer of a standalone service whose default backup location is on the disk of its guests.
+const AnnotationBackupsOnSameDisk = "hosting.socialweb.computer/backups-on-same-disk"
+
+// ExportKeyAdvice is the warning for a recovery key that has never been exported.
+const ExportKeyAdvice = "only this installation has its recovery key, without which nobody can read the backups. " +
+	"Save it in a password manager: kubectl infra recovery-key export"
+
+// KeyNeverExported returns false if the user may not export the key.
+func (c *Client) KeyNeverExported(ctx context.Context) bool {
+	response, _ := c.Recovery().Keys(ctx, recovery.KeyRequest{Check: true})
+	return response.NeverExported
+}
+
+// RecoveryWarnings says why a guest's backups would not survive the loss of a machine. It ignores errors.
+func (c *Client) RecoveryWarnings(ctx context.Context, g DeclaredGuest, contracts *Client) (warnings []string) {
+	if !g.Deployment.HasData(g.Contract) || g.BackupRepository().Secret.Name != "" {
+		return nil
+	}
+	if p, err := c.cachedPair(ctx, g, contracts); err == nil && p.current != nil && contracts.sharesDiskWithBackups(ctx, p.current.Status.Winner) {
+		warnings = append(warnings, "the backups are on the same disk as the guest, so they would be lost together. "+
+			"Store them elsewhere: sudo infra-apiserver standalone setup --backups URL")
+	}
+	if contracts.KeyNeverExported(ctx) {
+		warnings = append(warnings, ExportKeyAdvice)
+	}
+	return warnings
+}
+
+func (c *Client) sharesDiskWithBackups(ctx context.Context, host string) bool {
+	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	return err == nil && slices.ContainsFunc(offers.Items, func(o hostingv1.ComputeOffer) bool {
+		return o.Status.DID == host && o.Annotations[AnnotationBackupsOnSameDisk] == "true"
+	})
+}

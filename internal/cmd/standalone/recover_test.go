@@ -1,0 +1,138 @@
+package standalone
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+)
+
+func (m *machine) pluginFails(want string, args ...string) {
+	m.Helper()
+	out, code := m.tryPlugin(args...)
+	require.Contains(m, out, want)
+	require.Equal(m, 1, code)
+}
+
+// createBlog creates a guest with data and a Secret, takes a backup, and returns the output of create.
+func (m *machine) createBlog(token string) string {
+	m.writeToken(token)
+	out := m.plugin("create", "blog", "--data", "/srv/blog", "--secret", "blog")
+	m.plugin("exec", "blog", "--", "sh", "-c", "echo post >/srv/blog/post")
+	m.plugin("backup", "blog")
+	return out
+}
+
+func (m *machine) writeToken(token string) {
+	require.NoError(m, installation.WritePrivate(filepath.Join(m.data, "secrets", "blog", "token"), []byte(token)))
+}
+
+func (m *machine) saveKey() string {
+	file := filepath.Join(m.TempDir(), "key")
+	require.NoError(m, os.WriteFile(file, []byte(m.plugin("recovery-key", "export")), 0o600))
+	return file
+}
+
+func TestRecover(t *testing.T) {
+	t.Parallel()
+	old, storage := newMachine(t), filepath.Join(t.TempDir(), "backups")
+	old.setUpWithLocalGuests("--request-from", old.did())
+	old.start()
+	require.Regexp(t, "(?s)same disk as the guest.*recovery-key export", old.createBlog("token"))
+	require.Regexp(t, "(?s)Warning: .*setup --backups.*Warning: .*recovery-key export", old.run("status"))
+	key := old.saveKey()
+	old.fails("the service is running", "setup", "--backups", storage)
+	old.stop()
+	require.Contains(t, old.run("setup", "--backups", storage), "default/blog/guest")
+	require.NoDirExists(t, filepath.Join(old.data, "backups"))
+	old.start()
+	require.NotContains(t, old.plugin("create", "gone", "--data", "/srv/gone"), "recovery-key")
+	old.plugin("delete", "gone")
+	old.plugin("create", "plain")
+	old.stop()
+
+	m := newMachineAt(t, old.pds)
+	m.setUpWithLocalGuests("--request-from", m.did())
+	m.start()
+	m.pluginFails("the backup storage has no backups", "recover", "--key", key)
+	m.stop()
+	require.Contains(t, m.run("setup", "--backups", storage), "kubectl-infra recover")
+	m.start()
+	own := m.saveKey()
+	m.pluginFails("no recovery key opens the backups", "recover", "--key", own)
+	m.pluginFails("still answers", "recover", "--key", key, "--old-installation-is-off")
+	old.stopGuests()
+	m.pluginFails("add --old-installation-is-off", "recover", "--key", key)
+	m.pluginFails(`anything of "blgo"`, "recover", "blgo", "--key", key)
+	for _, dir := range []string{"data", "secrets"} {
+		path := filepath.Join(storage, "default", "blog", "guest", dir)
+		require.NoError(t, os.Rename(path, path+".away"))
+		m.pluginFails("is missing or corrupt", "recover", "--key", key, "--old-installation-is-off")
+		require.NoError(t, os.Rename(path+".away", path))
+	}
+	require.Regexp(t, "(?s)blog +ran on your earlier machine.*gone +is left out.*is gone and has no backup", m.plugin("recover", "--key", key, "--dry-run"))
+	require.Equal(t, m.read(own), m.plugin("recovery-key", "export"), "a key was imported")
+	require.Contains(t, m.plugin("orphans"), "Guests of other installations")
+
+	require.Contains(t, m.plugin("recover", "--key", key, "--old-installation-is-off"), "blog is ready")
+	require.Equal(t, "post\ntoken", m.plugin("exec", "blog", "--", "cat", "/srv/blog/post", "/run/secrets/infra/token"))
+	m.plugin("status")
+	require.Contains(t, m.plugin("recover"), "already belongs to this installation")
+	require.Contains(t, m.plugin("recover", "gone", "--old-installation-is-off"), "gone is ready")
+}
+
+func TestRebuildEndsTheReceiptsOfLostGuests(t *testing.T) {
+	t.Parallel()
+	old := newMachine(t)
+	old.setUpWithLocalGuests("--request-from", old.did())
+	old.start()
+	old.plugin("create", "web")
+	old.stop()
+	old.stopGuests()
+	m := newMachineAt(t, old.pds)
+	m.setUpWithLocalGuests("--request-from", m.did())
+	m.start()
+	m.pluginFails("--report-lost", "rebuild", "--offer", name, "--timeout=2s")
+	require.Contains(t, m.plugin("rebuild", "--offer", name, "--report-lost"), "is lost")
+	testwait.Until(t, "the end of the offer's problem", func() error {
+		if out, _ := m.tryPlugin("status"); strings.Contains(out, "computeoffer") || strings.Contains(out, "manageddeployment") {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+func TestRestoreOffersNewerSecrets(t *testing.T) {
+	t.Parallel()
+	m, file := newMachine(t), filepath.Join(t.TempDir(), "backup")
+	m.setUpWithLocalGuests("--request-from", m.did())
+	m.start()
+	m.createBlog("first")
+	m.run("backup", file)
+	m.writeToken("second")
+	m.stop() // The next start reads the Secret at once.
+	m.start()
+	testwait.Until(t, "a backup follows the delivery", func() error {
+		if list := m.plugin("backups", "blog", "--no-headers"); !strings.Contains(strings.Split(list, "\n")[0], "Scheduled") {
+			time.Sleep(time.Second)
+			return errors.New(list)
+		}
+		return nil
+	})
+	m.stop()
+	require.NotContains(t, m.run("restore", file), "is older than")
+
+	require.NoError(t, os.RemoveAll(filepath.Join(m.data, "secrets")))
+	require.Regexp(t, "(?s)the Secret blog is older than.*--newer-secrets", m.run("restore", file))
+	token := filepath.Join(m.data, "secrets", "blog", "token")
+	require.Equal(t, "first", m.read(token))
+	m.run("restore", file, "--newer-secrets")
+	require.Equal(t, "second", m.read(token))
+}

@@ -1,0 +1,177 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/backup/repository"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/client"
+	backupcontroller "socialweb.computer/infra-apiserver/internal/controller/backup"
+	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
+)
+
+// backupLocation is the storage that setup has tested.
+type backupLocation struct {
+	storage.Backend
+	// Either dir or bucket is set.
+	dir    string
+	bucket backupcontroller.Bucket
+	// hasBackups is true if the location already contains repositories.
+	hasBackups bool
+}
+
+func (l *backupLocation) String() string { return cmp.Or(l.dir, l.bucket.URL) }
+
+// configure makes a configuration use the location.
+func (l *backupLocation) configure(c *Config) {
+	if c.BackupDir, c.BackupS3Config = l.dir, ""; l.dir == "" {
+		c.BackupS3Config = c.path(bucketDir)
+	}
+}
+
+// save writes the bucket's keys to the data directory.
+func (l *backupLocation) save(c *Config) error {
+	if l == nil || l.dir != "" {
+		return nil
+	}
+	for name, content := range l.bucket.Files() {
+		if err := installation.WritePrivate(c.path(bucketDir, name), []byte(content)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ask prints a question, and returns the answer. Without a terminal, it returns "".
+func (s *setup) ask(ctx context.Context, question string) (string, error) {
+	if !prompt.IsTerminal(s.in) {
+		return "", nil
+	}
+	fmt.Fprint(s.out, question)
+	return prompt.Line(ctx, s.in)
+}
+
+// chooseBackups asks for the storage unless a flag names it, and tests it.
+func (s *setup) chooseBackups(ctx context.Context) (err error) {
+	if s.backups == "" && s.request {
+		s.backups, err = s.ask(ctx, "\nBackups outlive this machine only in an S3 bucket or on another machine's disk.\n"+
+			"URL or directory for backups (empty for this machine's disk): ")
+	}
+	if s.backups == "" || err != nil {
+		return err
+	}
+	if s.location, err = s.openLocation(ctx); err == nil {
+		err = s.location.test(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("--backups: %w", err)
+	}
+	s.location.configure(&s.config)
+	s.line("Backups", "%s", s.location)
+	return nil
+}
+
+func (s *setup) openLocation(ctx context.Context) (l *backupLocation, err error) {
+	l = &backupLocation{}
+	if strings.Contains(s.backups, "://") || strings.HasPrefix(s.backups, "s3:") {
+		if l.bucket, err = s.readBucket(ctx); err == nil {
+			l.Backend, err = l.bucket.Open()
+		}
+		return l, err
+	}
+	if !filepath.IsAbs(s.backups) { // The value can be a URL that lacks its scheme, so it is not made absolute.
+		return nil, errors.New("specify a URL such as https://s3.example.net/bucket, or the absolute path of a directory")
+	}
+	l.dir = filepath.Clean(s.backups)
+	if err := (&Config{DataDir: s.config.DataDir, BackupDir: l.dir}).validateBackupDir(); err != nil {
+		return nil, err
+	}
+	if err := os.Mkdir(l.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, fmt.Errorf("mount the disk, or create the parent directory (%w)", err)
+	}
+	l.Backend = storage.NewDirectory(l.dir)
+	return l, nil
+}
+
+// readBucket takes the bucket's keys from the variables of the AWS CLI, or asks for them.
+func (s *setup) readBucket(ctx context.Context) (b backupcontroller.Bucket, err error) {
+	b = backupcontroller.Bucket{
+		URL: strings.TrimPrefix(s.backups, "s3:"), AccessKeyID: os.Getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: os.Getenv("AWS_SECRET_ACCESS_KEY"),
+		Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+	}
+	if strings.HasPrefix(b.URL, "//") {
+		return b, errors.New("an s3:// URL names no server: use one such as https://s3.example.net/bucket")
+	}
+	if os.Getenv("AWS_SESSION_TOKEN") != "" {
+		return b, errors.New("AWS_SESSION_TOKEN is set, but the service requires keys that do not expire: unset the AWS variables, or set other keys")
+	}
+	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
+		certificates, err := os.ReadFile(file)
+		if err != nil {
+			return b, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+		}
+		b.CA = string(certificates)
+	}
+	if b.AccessKeyID == "" {
+		b.AccessKeyID, err = s.ask(ctx, "Access key ID: ")
+	}
+	if b.SecretAccessKey == "" && err == nil && prompt.IsTerminal(s.in) {
+		b.SecretAccessKey, err = askSecret(ctx, s.in, s.out, "Secret access key: ")
+	}
+	if err == nil && (b.AccessKeyID == "" || b.SecretAccessKey == "") {
+		err = errors.New("the bucket's keys are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which sudo keeps only with --preserve-env")
+	}
+	return b, err
+}
+
+// test uses each permission that backups require.
+func (l *backupLocation) test(ctx context.Context) error {
+	name, content := ".setup-"+rand.Text(), []byte("test")
+	if err := l.Save(ctx, name, content); err != nil {
+		return err
+	}
+	_, err := l.Load(ctx, name, 0, int64(len(content)))
+	if err := errors.Join(err, l.Remove(ctx, name)); err != nil {
+		return err
+	}
+	found, err := repository.List(ctx, l)
+	l.hasBackups = len(found) > 0
+	return err
+}
+
+// printRecovery shows the recovery key, or names the command that uses the one of an earlier installation. The key
+// appears only on a terminal, so that it reaches no log.
+func (s *setup) printRecovery(ctx context.Context, c *Config) {
+	const advice = "Without the recovery key, nobody can read your backups. It also gives root access to your guests. "
+	switch {
+	case c.Request == nil:
+		return
+	case s.location != nil && s.location.hasBackups:
+		fmt.Fprintln(s.out, "The storage already has backups. To bring their guests back, run:\n  kubectl-infra recover")
+		return
+	case prompt.IsTerminal(s.out):
+		if keys, err := c.exportKeys(ctx); err == nil {
+			fmt.Fprintf(s.out, "\n%sPut it into a password manager now:\n\n%s\n", advice, recovery.FormatKeys(keys))
+			return
+		}
+	}
+	fmt.Fprintln(s.out, advice+"Put the output of this command into a password manager:\n  kubectl-infra recovery-key export")
+}
+
+// warnOfEarlierOffer ignores errors, because the service reports the same receipts.
+func (s *setup) warnOfEarlierOffer(ctx context.Context, pds string) {
+	if held, _ := client.HeldReceipts(ctx, s.config.Account, pds); len(held) > 0 {
+		s.line("Offer", "Warning: another installation of this account hosts guests (%d). This offer replaces that one, and can take its requests.\n"+
+			"If that machine still runs, stop its service first, or use another account. If it is lost, run kubectl-infra recover afterwards.", len(held))
+	}
+}

@@ -1,0 +1,67 @@
+package backup
+
+import (
+	"context"
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+type fixedSecret map[string][]byte
+
+func (s fixedSecret) Secret(context.Context, string, v1alpha1.SecretReference) (map[string][]byte, error) {
+	return maps.Clone(s), nil
+}
+
+func TestBackupHasTheSecretOfItsGuest(t *testing.T) {
+	w, secret := newWorld(t), fixedSecret{"token": []byte("first")}
+	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "shop", UID: "shop"}, Spec: v1alpha1.InfraSpec{
+		Contracts: []v1alpha1.Contract{{Name: "db"}}, Secrets: []v1alpha1.ContractSecret{{Contract: "db", SecretRef: v1alpha1.SecretReference{Name: "shop"}}},
+	}}
+	w.r.Secrets = secret
+	w.r.Infra = func(context.Context, *v1alpha1.ComputeContract) (*v1alpha1.Infra, error) {
+		return infra.DeepCopy(), nil
+	}
+	g := w.serve("a", "data", func(c *v1alpha1.ComputeContract) {
+		c.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(infra, v1alpha1.SchemeGroupVersion.WithKind("Infra"))}
+	})
+	stored := func() string {
+		q := recovery.BackupRequest{BackupQuery: recovery.BackupQuery{Name: "shop", Contract: "db"}, ReadSecret: true}
+		answer, err := Answer(t.Context(), w.storage, "", q)
+		require.NoError(t, err)
+		if answer.SealedSecret == nil {
+			return ""
+		}
+		_, err = recovery.OpenSecret(answer.SealedSecret, []string{"another password"})
+		require.Error(t, err)
+		opened, err := recovery.OpenSecret(answer.SealedSecret, []string{password})
+		require.NoError(t, err)
+		return string(opened.Data["token"])
+	}
+	deliver := func() {
+		g.Delivered = maps.Clone(secret)
+		w.r.Outdated(Key{Name: "a"})
+		w.wait(outdatedDelay)
+	}
+	require.Empty(t, stored(), "the guest has not received the Secret")
+	deliver()
+	require.Equal(t, "first", stored())
+
+	secret["token"] = []byte("second")
+	before := w.data("a").Backups[0].ID
+	w.wait(time.Hour)
+	require.NotEqual(t, before, w.data("a").Backups[0].ID)
+	require.Equal(t, "first", stored(), "the change has not been delivered")
+	deliver()
+	require.Equal(t, "second", stored())
+
+	infra.Spec.Secrets = nil
+	w.wait(time.Hour)
+	require.Empty(t, stored(), "the contract has no Secret")
+}

@@ -1,0 +1,177 @@
+package recoverplan
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// State says what happens to a contract.
+type State string
+
+// A contract in one of these states has a guest after the recovery.
+const (
+	// InPlace means that this installation already has the guest, or has requested it.
+	InPlace State = "InPlace"
+	// Adopted means that the guest still exists at another host.
+	Adopted State = "Adopted"
+	// MachineLost, HostEnded, Replaced and Revived get a new guest. The old one ran on the earlier machine, was ended
+	// by its host, does not answer, or was deleted.
+	MachineLost State = "MachineLost"
+	HostEnded   State = "HostEnded"
+	Replaced    State = "Replaced"
+	Revived     State = "Revived"
+)
+
+// A contract in one of these states is left out, unless the user names it.
+const (
+	// Deleted means that the user has deleted, staged or released the contract.
+	Deleted State = "Deleted"
+	// Finished means that the guest has ended by itself.
+	Finished State = "Finished"
+	// OtherAccount means that another account has rented the guest of the newest backup.
+	OtherAccount State = "OtherAccount"
+)
+
+// A contract in one of these states needs the user.
+const (
+	// Silent means that the guest's host reports no end, but the guest does not answer.
+	Silent State = "Silent"
+	// Ambiguous means that the contract has an orphan that may lack its data.
+	Ambiguous State = "Ambiguous"
+	// NoBackup means that the contract cannot be matched to a guest, or that its data is not in the storage.
+	NoBackup   State = "NoBackup"
+	NoManifest State = "NoManifest"
+	NoSecret   State = "NoSecret"
+	Locked     State = "Locked"
+)
+
+// NewGuest reports whether the plan requests a guest.
+func (s State) NewGuest() bool {
+	return s == MachineLost || s == HostEnded || s == Replaced || s == Revived
+}
+
+// Recovered reports whether the contract has a guest after the recovery.
+func (s State) Recovered() bool { return s == InPlace || s == Adopted || s.NewGuest() }
+
+// LeftOut reports whether the user presumably does not want the contract back.
+func (s State) LeftOut() bool { return s == Deleted || s == Finished || s == OtherAccount }
+
+// Item is the part of a plan for one contract.
+type Item struct {
+	Ref
+	State State
+	// Backup and Manifest are nil if the storage has none.
+	Backup   *Backup
+	Manifest *v1alpha1.Infra
+	// Guest is the contract's last guest. It is the zero value if the account has no award for it.
+	Guest recovery.Rental
+	// rentals lists all guests of the contract, oldest first.
+	rentals []recovery.Rental
+}
+
+// Secret returns the Secret that the manifest binds to the contract, or nil.
+func (item *Item) Secret() *v1alpha1.SecretReference {
+	if item.Manifest == nil {
+		return nil
+	}
+	return compute.SecretOf(&item.Manifest.Spec, item.Contract)
+}
+
+// item matches a contract to its backup and its guests. A private contract's awards name it only by a digest of a lost
+// UID, so the newest backup is the only link to them.
+func (f *Facts) item(r Ref) Item {
+	item := Item{Ref: r, Manifest: f.manifest(r.Name)}
+	if i := slices.IndexFunc(f.Backups, func(b Backup) bool { return b.Ref == r }); i >= 0 {
+		item.Backup = &f.Backups[i]
+	}
+	for _, rental := range f.History {
+		if item.Backup != nil && item.Backup.Award == market.URI(f.DID, recovery.AwardKey(rental.Key)) {
+			item.Guest = rental
+		}
+	}
+	infra, subject := f.infra(r.Name), item.Guest.Subject
+	for _, rental := range f.History {
+		public := infra != nil && infra.Status.Record != nil && rental.For(infra.Status.Record.URI, r.Contract)
+		if public || rental.Key == item.Guest.Key || subject != nil && rental.For(subject.Record, subject.Contract) {
+			item.rentals = append(item.rentals, rental)
+		}
+	}
+	if item.Backup == nil && len(item.rentals) > 0 {
+		item.Guest = item.rentals[len(item.rentals)-1]
+	}
+	return item
+}
+
+func (f *Facts) stateOf(item *Item, o *Options) State {
+	declared := contractOf(cmp.Or(f.infra(item.Name), item.Manifest), item.Contract)
+	if c := f.request(item.Ref); c != nil && !c.Spec.Release && (c.Status.Attempt != nil || !slices.ContainsFunc(item.rentals, f.orphan)) {
+		return InPlace
+	}
+	switch b := item.Backup; {
+	case b != nil && b.Locked:
+		return Locked
+	case b != nil && item.Manifest == nil:
+		return NoManifest
+	case b == nil && item.Guest.Key == "":
+		return NoBackup
+	}
+	state := f.stateOfGuest(item, o)
+	switch {
+	case !state.Recovered():
+		return state
+	case declared == nil:
+		return NoManifest
+	case state == Adopted:
+		return state
+	case declared.Data != nil && item.Backup == nil:
+		return NoBackup
+	case f.LacksSecret[item.Ref]:
+		return NoSecret
+	}
+	return state
+}
+
+// stateOfGuest decides by the awards and the receipts.
+func (f *Facts) stateOfGuest(item *Item, o *Options) State {
+	g := item.Guest
+	survives := func(r recovery.Rental) bool { return r.Live() && !f.gone(r) }
+	switch {
+	case survives(g) && !f.orphan(g):
+		return Ambiguous // Another contract has adopted the guest.
+	case survives(g) && (f.Answering[g.Receipt.Key] || g.Receipt.Stopped):
+		return Adopted
+	case survives(g) && !o.ReplaceUnreachable:
+		return Silent
+	case slices.ContainsFunc(item.rentals, func(r recovery.Rental) bool { return r.Key != g.Key && survives(r) }):
+		return Ambiguous
+	case survives(g):
+		return Replaced
+	}
+	state := f.stateOfEndedGuest(item)
+	if state.LeftOut() && len(o.Names) > 0 {
+		return Revived
+	}
+	return state
+}
+
+func (f *Facts) stateOfEndedGuest(item *Item) State {
+	switch g := item.Guest; {
+	case g.Key == "" && !strings.HasPrefix(item.Backup.Award, "at://"+f.DID+"/"):
+		return OtherAccount
+	case g.Key == "" || g.Released && g.Outcome == "":
+		return Deleted
+	case g.Receipt.State == market.ReceiptEnded:
+		return Finished
+	case item.Backup == nil && g.Released && (g.Outcome == recovery.OutcomeFailed || g.Receipt.State == ""):
+		return Finished // It may be a job that must not run again.
+	case g.Bidder == f.DID && (g.Receipt.Claimant != f.Offer || g.Outcome == recovery.OutcomeEnded):
+		return MachineLost
+	}
+	return HostEnded
+}
