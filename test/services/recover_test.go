@@ -107,7 +107,7 @@ func loseAndRecover(t *testing.T, programs, storage string) {
 	p.client = startClient(t, p.world, projectPassword)
 	old.infra(t, "expose", "80", "--host", projectHost, "--public")
 	old.plugin(t, "create", "wiki", "--data=/srv/wiki", "--bidder", friend.Account.DID)
-	old.plugin(t, "expose", "wiki", "80", "--host=wiki.example.net")
+	old.plugin(t, "expose", "wiki", "22", "--host=wiki.example.net")
 	old.plugin(t, "backup", "wiki")
 	old.plugin(t, "exec", "wiki", "--", "sh", "-c", "echo not backed up >/srv/wiki/page")
 	old.plugin(t, "create", "gone", "--data=/srv/gone", "--bidder", old.Account.DID)
@@ -123,9 +123,7 @@ func loseAndRecover(t *testing.T, programs, storage string) {
 
 	m := newOwnMachine(t, pds, "", withStorage...)
 	require.Regexp(t, "(?s)another installation of this account hosts guests.*kubectl-infra recover", m.setup)
-	if released { // That release did not back up the images.
-		p.registry.forwardTo(t, m.world)
-	}
+	p.registry.forwardTo(t, m.world)
 	require.Regexp(t, "(?s)gone +is left out.*miniflux +ran on your earlier machine.*wiki +still exists.*https://"+projectHost+".*wiki.example.net/.*token=",
 		m.plugin(t, "recover", "--key", key, "--old-installation-is-off"))
 	m.plugin(t, "status")
