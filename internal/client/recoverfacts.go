@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -37,6 +38,8 @@ type Rescue struct {
 	Client *Client
 	// Keys are the recovery keys that the user has supplied.
 	Keys [][]byte
+	// From selects the backup for the new guest of the only named contract. By default, that is the newest one.
+	From string
 	// Location is the Secret that describes the backups' location, or the zero value for the default location.
 	Location v1alpha1.SecretReference
 	// CompleteProject returns the data of a Compose project's Secret, given only its archive.
@@ -63,6 +66,9 @@ func (r *Rescue) Plan(ctx context.Context) (*recoverplan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.From != "" && (len(draft.Items) != 1 || !draft.Items[0].State.NewGuest()) {
+		return nil, errors.New("--from applies only to one contract that gets a new guest: name it as NAME or NAME/CONTRACT")
+	}
 	for i := range draft.Items {
 		if err := r.inspect(ctx, &draft.Items[i]); err != nil {
 			return nil, unreadable(draft.Items[i].Ref, err)
@@ -72,7 +78,7 @@ func (r *Rescue) Plan(ctx context.Context) (*recoverplan.Plan, error) {
 }
 
 func unreadable(ref recoverplan.Ref, err error) error {
-	return fmt.Errorf("%s: %s; to recover only other guests, name them", ref, err.Error())
+	return fmt.Errorf("%s: %s; to recover only some guests, name them, as in kubectl infra recover NAME", ref, err.Error())
 }
 
 // passwords returns the default passwords of the supplied keys.
@@ -102,7 +108,8 @@ func (r *Rescue) readBackups(ctx context.Context) error {
 		case err != nil && r.Selects(ref):
 			return unreadable(ref, err)
 		case len(answer.Backups) > 0:
-			r.facts.Backups = append(r.facts.Backups, recoverplan.Backup{Ref: ref, Time: answer.Backups[0].Time.Time, Award: answer.Award, Manifest: answer.Manifest})
+			chosen := answer.Backups[max(0, slices.IndexFunc(answer.Backups, func(b v1alpha1.Backup) bool { return strings.HasPrefix(b.ID, r.From) }))]
+			r.facts.Backups = append(r.facts.Backups, recoverplan.Backup{Ref: ref, Time: chosen.Time.Time, Award: answer.Award, Manifest: answer.Manifest})
 		}
 	}
 	if len(r.facts.Backups) == 0 {

@@ -25,7 +25,7 @@ func (r *Rescue) inspect(ctx context.Context, item *recoverplan.Item) (err error
 		return nil
 	}
 	ref, q := item.Secret(), r.request(item.Ref)
-	q.Verify, q.ReadSecret = item.State.NewGuest(), ref != nil
+	q.From, q.Verify, q.ReadSecret = r.From, item.State.NewGuest(), ref != nil
 	var answer recovery.BackupAnswer
 	if item.Backup != nil && (q.Verify || q.ReadSecret) {
 		if answer, err = r.Client.Recovery().RequestBackups(ctx, q); err != nil {

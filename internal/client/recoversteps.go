@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 
@@ -56,7 +57,13 @@ func (r *Rescue) run(ctx context.Context, step recoverplan.Step) (err error) {
 	case recoverplan.Stage:
 		return r.stage(ctx, step.Ref)
 	case recoverplan.Request:
-		_, err = r.setState(ctx, step.Ref, v1alpha1.ContractRequested)
+		if r.From != "" {
+			const patch = `{"spec":{"contracts":[{"name":%q,"data":{"from":%q,"restoreToken":%q}}]}}`
+			_, err = c.Patch(ctx, target, fmt.Appendf(nil, patch, step.Contract, r.From, rand.Text()), metav1.PatchOptions{FieldManager: "kubectl-infra"})
+		}
+		if err == nil {
+			_, err = r.setState(ctx, step.Ref, v1alpha1.ContractRequested)
+		}
 	}
 	return err
 }

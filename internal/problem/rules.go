@@ -84,11 +84,11 @@ var (
 		{condition: v1alpha1.ConditionOrphans, status: isTrue, reason: v1alpha1.ReasonHeartbeatStale, severity: Critical,
 			remedy: "Start the other installation, or keep its guests here", command: "takeover NAME"},
 		{condition: v1alpha1.ConditionOrphans, status: isTrue, severity: Critical,
-			remedy: "An orphan can have newer data than the guest that you use. List the orphans, and adopt or release each", command: "orphans"},
+			remedy: "After the loss of a machine, use the command recover. Otherwise list the orphans, which can have newer data than your guests, and adopt or release each", command: "orphans"},
 	}
 	executorRules = []rule{
 		{condition: v1alpha1.ConditionExecutor, status: isFalse, severity: Warning,
-			remedy: "If that is intended, set spec.execution to ObserveOnly. Otherwise, run the guests here", command: "takeover NAME"},
+			remedy: "If that is intended, set spec.execution to ObserveOnly. If the other installation is lost, use the command recover. Otherwise, run the guests here", command: "takeover NAME"},
 	}
 	notifyRules = []rule{{condition: ConditionNotifyFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}
 	pingRules   = []rule{{condition: ConditionPingFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}

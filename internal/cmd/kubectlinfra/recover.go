@@ -20,6 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // problemsTimeout limits how long `recover` waits for the conditions that its steps have outdated to end.
@@ -49,6 +50,8 @@ func newRecover(f *factory, s Streams) *cobra.Command {
 			switch {
 			case slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, recovery.KeyPrefix) }):
 				return usage(cmd, "an argument is a key: enter it when the command asks, or use --key FILE")
+			case o.rescue.From != "" && (len(args) != 1 || !v1alpha1.IsBackupID(o.rescue.From)):
+				return usage(cmd, "--from %q: specify one name, and at least eight digits of a backup's ID", o.rescue.From)
 			case o.timeout <= 0:
 				return usage(cmd, "--timeout must be positive, got %s", o.timeout)
 			case f.contractsKubeconfig != "":
@@ -66,6 +69,7 @@ func newRecover(f *factory, s Streams) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&o.keyFile, "key", "", "The file with the recovery key, or - for standard input. By default, the command asks for the key if it needs one.")
 	flags.StringVar(&o.secret, "secret", "", "Read the backups in the location that this Secret describes, as [NAMESPACE/]NAME.")
+	flags.StringVar(&o.rescue.From, "from", "", "Give the named guest the backup with this ID instead of the newest one.")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "Only check the key and the backups, and show the plan.")
 	flags.BoolVar(&o.oldIsOff, "old-installation-is-off", false, "Confirm that the earlier installation is switched off for good, and agree to the plan.")
 	flags.BoolVar(&o.rescue.ReplaceUnreachable, "replace-unreachable", false, "Also replace the guests at other hosts that do not answer. "+
@@ -107,7 +111,9 @@ func (o *recoverOptions) run(ctx context.Context, f *factory) (err error) {
 	if len(missing) == 0 {
 		o.awaitNoProblems(ctx)
 	}
-	o.printKeys(ctx)
+	if len(plan.Steps)+len(r.Keys) > 0 {
+		o.printKeys(ctx)
+	}
 	if len(missing) > 0 {
 		return fmt.Errorf("these guests are not back:\n  %s", strings.Join(missing, "\n  "))
 	}
@@ -117,7 +123,7 @@ func (o *recoverOptions) run(ctx context.Context, f *factory) (err error) {
 const changeServersAdvice = `To change servers without losing a write:
   1. On the earlier machine, run "kubectl infra stop NAME" for each guest, which takes a last backup.
   2. There, run "sudo systemctl disable --now infra-apiserver".
-  3. Run this command again.
+  3. Here, run this command again, and then "kubectl infra start NAME" for each guest.
 If those guests run on this machine, run "kubectl infra rebuild --offer NAME" first.`
 
 // plan asks for the key only if the installation's own keys leave a repository locked.
@@ -196,6 +202,8 @@ func (o *recoverOptions) await(ctx context.Context, f *factory, plan *recoverpla
 		}
 		if steps.show(""); err != nil {
 			missing = append(missing, fmt.Sprintf("%s: %s", itemName(item), printable.Line(err.Error())))
+		} else if item.Stopped() {
+			fmt.Fprintf(o.hints(), "%s is back, but stopped as before; to start it: kubectl infra start %[1]s\n", itemName(item))
 		} else {
 			fmt.Fprintf(o.Out, "%s is ready\n", itemName(item))
 		}

@@ -27,17 +27,21 @@ func describeItem(item *recoverplan.Item, host string) string {
 	if b := item.Backup; b != nil {
 		start = "a new guest gets the backup of " + b.Time.Local().Format("2006-01-02 15:04 MST") //nolint:gosmopolitan // the user reads it
 	}
+	loss := ", and later writes are lost"
+	if item.Stopped() {
+		loss = ", and stays stopped"
+	}
 	switch item.State {
 	case recoverplan.InPlace:
 		return "already belongs to this installation"
 	case recoverplan.Adopted:
 		return fmt.Sprintf("still exists at %s, and is adopted", host)
 	case recoverplan.MachineLost:
-		return fmt.Sprintf("ran on your earlier machine; %s, and later writes are lost", start)
+		return "ran on your earlier machine; " + start + loss
 	case recoverplan.HostEnded:
-		return fmt.Sprintf("has ended at %s; %s, and later writes are lost", host, start)
+		return fmt.Sprintf("has ended at %s; %s", host, start+loss)
 	case recoverplan.Replaced:
-		return fmt.Sprintf("does not answer at %s, and is released; %s, and later writes are lost", host, start)
+		return fmt.Sprintf("does not answer at %s, and is released; %s", host, start+loss)
 	case recoverplan.Revived:
 		return "had ended; " + start
 	case recoverplan.Deleted:
@@ -80,7 +84,7 @@ func (o *recoverOptions) printPlan(ctx context.Context, f *factory, plan *recove
 		return err
 	}
 	for _, r := range plan.Lost {
-		fmt.Fprintf(o.Out, "The guest of award %s is gone and has no backup. Its award is released.\n", quote(r.Key))
+		fmt.Fprintf(o.Out, "A guest that you requested %s is gone and has no backup. Its award %s will be released.\n", agoCell(o.Clock.Now(), r.CreatedAt), quote(r.Key))
 	}
 	for _, r := range plan.Orphans {
 		fmt.Fprintf(o.hints(), "The guest of award %s at %s has no backup, and stays an orphan: see kubectl infra orphans\n", quote(r.Key), hostOf(r))

@@ -41,6 +41,9 @@ func (s *setup) moveBackups(ctx context.Context, old *Config, save func() error)
 	if to := s.location.dir; to != "" && sources[dir] != nil && (project.Within(to, dir) || project.Within(dir, to) || sameFile(dir, to)) {
 		return fmt.Errorf("--backups %q overlaps the current directory %s: choose another one", to, dir)
 	}
+	if old.hasGuestBackups() || old.BackupS3Config != "" { // The location then has this installation's own backups.
+		s.location.hasBackups = false
+	}
 	if err := s.copyBackups(ctx, sources); err != nil {
 		return fmt.Errorf("--backups: the service keeps its storage, because %w", err)
 	}
@@ -83,7 +86,6 @@ func (s *setup) copyBackups(ctx context.Context, sources map[string]storage.Back
 			jobs = append(jobs, j)
 		}
 	}
-	s.location.hasBackups = s.location.hasBackups && len(jobs) == 0 // Otherwise they are those of an interrupted copy.
 	for _, j := range jobs {
 		if err := repository.Mirror(ctx, j.from, j.to); err != nil {
 			return fmt.Errorf("%s cannot be copied: %w", j.name, err)

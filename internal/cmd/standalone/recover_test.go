@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +55,9 @@ func TestRecover(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(old.data, "backups"))
 	old.start()
 	require.NotContains(t, old.plugin("create", "gone", "--data", "/srv/gone"), "recovery-key")
+	old.plugin("exec", "gone", "--", "sh", "-c", "echo older >/srv/gone/file")
+	older := regexp.MustCompile(`backed up as (\w+)`).FindStringSubmatch(old.plugin("backup", "gone"))[1]
+	old.plugin("exec", "gone", "--", "sh", "-c", "echo newer >/srv/gone/file")
 	old.plugin("delete", "gone")
 	old.plugin("create", "plain")
 	old.stop()
@@ -85,7 +89,9 @@ func TestRecover(t *testing.T) {
 	require.Equal(t, "post\ntoken", m.plugin("exec", "blog", "--", "cat", "/srv/blog/post", "/run/secrets/infra/token"))
 	m.plugin("status")
 	require.Contains(t, m.plugin("recover"), "already belongs to this installation")
-	require.Contains(t, m.plugin("recover", "gone", "--old-installation-is-off"), "gone is ready")
+	m.pluginFails("00000000", "recover", "gone", "--from=00000000")
+	require.Contains(t, m.plugin("recover", "gone", "--from", older, "--old-installation-is-off"), "gone is ready")
+	require.Equal(t, "older\n", m.plugin("exec", "gone", "--", "cat", "/srv/gone/file"))
 }
 
 func TestRebuildEndsTheReceiptsOfLostGuests(t *testing.T) {

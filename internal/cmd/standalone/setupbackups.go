@@ -78,6 +78,9 @@ func (s *setup) chooseBackups(ctx context.Context) (err error) {
 	}
 	s.location.configure(&s.config)
 	s.line("Backups", "%s", s.location)
+	if sameDevice(s.location.dir, existingParent(s.config.DataDir)) {
+		s.line("", "Warning: that directory would be lost with this machine's disk. Check that its own disk is mounted.")
+	}
 	return nil
 }
 

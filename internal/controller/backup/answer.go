@@ -77,13 +77,19 @@ func describeRepository(ctx context.Context, backend storage.Backend, passwords 
 	if len(snapshots) == 0 {
 		return answer, nil
 	}
+	chosen := snapshots[max(0, slices.IndexFunc(snapshots, func(s repository.Snapshot) bool { return !s.Inconsistent }))]
+	if q.From != "" {
+		if chosen, err = snapshots.Find(q.From); err != nil {
+			return answer, err
+		}
+	}
 	if q.Verify {
-		if err := verify(ctx, repo, snapshots); err != nil {
+		if err := verify(ctx, repo, chosen, snapshots); err != nil {
 			return answer, err
 		}
 	}
 	if q.ReadSecret {
-		answer.SealedSecret, err = sealedSecret(ctx, repo, snapshots[0], passwords[answer.KeyIndex])
+		answer.SealedSecret, err = sealedSecret(ctx, repo, chosen, passwords[answer.KeyIndex])
 		return answer, err
 	}
 	answer.Award = snapshots[0].Award
@@ -97,15 +103,26 @@ func describeRepository(ctx context.Context, backend storage.Backend, passwords 
 	return answer, err
 }
 
-// verify checks the backup that a new guest receives.
-func verify(ctx context.Context, repo *repository.Repository, snapshots repository.Snapshots) error {
-	s := snapshots[max(0, slices.IndexFunc(snapshots, func(s repository.Snapshot) bool { return !s.Inconsistent }))]
+// verify checks the backup that a new guest receives. For a damaged one, it names the newest intact backup.
+func verify(ctx context.Context, repo *repository.Repository, chosen repository.Snapshot, all repository.Snapshots) error {
 	limited, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	if err := repo.Verify(limited, s.Tree, verifiedBytes); err != nil && limited.Err() == nil {
-		return fmt.Errorf("backup %s: %w", s.ID.Short(), err)
+	check := func(s repository.Snapshot) (err error) {
+		if !s.Secret.IsZero() {
+			_, err = repo.Secret(limited, s.Secret)
+		}
+		return cmp.Or(err, repo.Verify(limited, s.Tree, verifiedBytes))
 	}
-	return ctx.Err()
+	err := check(chosen)
+	if err == nil || limited.Err() != nil {
+		return ctx.Err()
+	}
+	for i := 0; i < len(all) && limited.Err() == nil && errors.Is(err, repository.ErrDamaged); i++ {
+		if s := all[i]; s.ID != chosen.ID && len(s.Paths) > 0 && check(s) == nil {
+			return fmt.Errorf("backup %s: %w; the newest intact backup is %s from %s, which --from selects", chosen.ID.Short(), err, s.ID.Short(), timeText(s.Time))
+		}
+	}
+	return fmt.Errorf("backup %s: %w", chosen.ID.Short(), err)
 }
 
 // sealedSecret returns nil if a snapshot has no Secret. Earlier releases stored none, but the files of a Compose

@@ -83,6 +83,12 @@ func (item *Item) Secret() *v1alpha1.SecretReference {
 	return compute.SecretOf(&item.Manifest.Spec, item.Contract)
 }
 
+// Stopped reports whether the manifest declares a guest that is switched off.
+func (item *Item) Stopped() bool {
+	c := contractOf(item.Manifest, item.Contract)
+	return c != nil && c.PowerState == v1alpha1.PowerStopped
+}
+
 // item matches a contract to its backup and its guests. A private contract's awards name it only by a digest of a lost
 // UID, so the newest backup is the only link to them.
 func (f *Facts) item(r Ref) Item {

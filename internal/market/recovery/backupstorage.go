@@ -39,6 +39,8 @@ type BackupRequest struct {
 	BackupQuery
 	// Passwords are tried after those of the location, so that a recovery key can be tested before its import.
 	Passwords []string `json:"passwords,omitempty"`
+	// From is the ID of the backup for a new guest, or a prefix of it. By default, that is the newest one.
+	From string `json:"from,omitempty"`
 	// Verify makes the query fail if the backup for a new guest is damaged.
 	Verify bool `json:"verify,omitempty"`
 	// ReadSecret asks for BackupAnswer.SealedSecret instead of the list and the manifest.

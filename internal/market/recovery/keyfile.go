@@ -32,7 +32,7 @@ func FormatKeys(keys [][]byte) string {
 
 // ReadKeys reads a key file. Its errors use the name, and never quote the content.
 func ReadKeys(name string, in io.Reader) ([][]byte, error) {
-	const remedy = "use the output of `kubectl infra recovery-key export`"
+	const remedy = "use the whole line that `kubectl infra recovery-key export` has printed"
 	// PowerShell redirects output as UTF-16, and some editors add a byte order mark.
 	text, err := io.ReadAll(transform.NewReader(io.LimitReader(in, maxKeyFile), textunicode.BOMOverride(transform.Nop)))
 	if err != nil {
