@@ -49,7 +49,7 @@ attach
 # mmdebstrap unpacks Redis with its libraries. Its apt then downloads the packages that the cloud image lacks.
 mmdebstrap --quiet --mode=root --variant=extract --include=redis-server,base-files \
   --extract-hook="APT_CONFIG=\$MMDEBSTRAP_APT_CONFIG apt-get -qq --download-only -o Dir::State::status=$work/root/var/lib/dpkg/status \
-    -o Dir::Cache::archives=$work/debs -o APT::Sandbox::User=root --reinstall install ${packages[*]} ${upgraded[*]} ${published[*]} crun" trixie redis
+    -o Dir::Cache::archives=$work/debs -o APT::Sandbox::User=root --reinstall install ${packages[*]} ${upgraded[*]} ${published[*]} crun docker-buildx" trixie redis
 
 # The packages are stored without compression, which is slow on an emulated machine.
 repository=root/opt/packages
@@ -106,7 +106,8 @@ chroot root apt-get -qq -o Dpkg::Options::=--force-unsafe-io install --no-instal
 # The installation avoids a port that is in use on this machine.
 chroot root pg_conftool set port 5432
 chroot root systemctl --quiet disable postgresql.service docker.service docker.socket containerd.service
-rm root/usr/sbin/policy-rc.d $repository/*.deb
+rm root/usr/sbin/policy-rc.d
+find $repository -name "*.deb" ! -name docker-buildx.deb -delete # The first build of a project installs that one.
 
 # cloud-init and udev's first scan take most of the remaining boot. Instead, this script configures the
 # network and runs the commands with which the host's seed installs the agent.

@@ -90,6 +90,8 @@ func (g DeclaredGuest) remembered() v1alpha1.ContractDataStatus {
 
 // DataOptions contains the options that the operations on a guest's data share.
 type DataOptions struct {
+	// ignoreChecks ends the wait for a new guest as soon as it has taken over.
+	ignoreChecks bool
 	// Contracts is the client for the cluster that serves ComputeContracts.
 	Contracts *Client
 	// DryRun is "client" or "server" for a dry run, as in kubectl. Any other value saves the change.

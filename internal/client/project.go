@@ -228,5 +228,10 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 	if err != nil {
 		return nil, err
 	}
-	return result, c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) { return replacementOf(p, fits) })
+	return result, c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) {
+		if o.ignoreChecks && p.next == nil && p.running() && fits(p.current) {
+			return Progress{ready: true}, nil
+		}
+		return replacementOf(p, fits)
+	})
 }

@@ -20,7 +20,8 @@ type ProjectUpdate struct {
 	Project *Project
 	Connect Connect
 	// Secret is the data of the Secret to deploy.
-	Secret map[string][]byte
+	Secret  map[string][]byte
+	Sources Sources
 	// OnlyPull is true if the Secret differs from the stored one only by asking for new pins.
 	OnlyPull bool
 	// Log receives the guest's output, which can contain the project's variables.
@@ -89,6 +90,14 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *Deployment) (_ *Deplo
 	if g.Deployment, err = u.AwaitFirstGuest(ctx, d); err != nil {
 		return nil, err
 	}
+	if len(u.Sources.Builds) > 0 {
+		if err := u.build(ctx, g); err != nil {
+			return nil, fmt.Errorf("%w; the guest waits for the next deploy", err)
+		}
+		if _, err := u.ask(ctx, g, project.Request{Operation: project.Expect, SecretID: u.secretID()}); err != nil {
+			return nil, err
+		}
+	}
 	u.report("Starting the project")
 	u.Applied = true
 	if _, err := u.ask(ctx, g, project.Request{Operation: project.Await, SecretID: u.secretID()}); err != nil {
@@ -115,6 +124,9 @@ func (u *ProjectUpdate) backUp(ctx context.Context, g DeclaredGuest) (id string,
 
 // Update applies the revision in place, and then moves the project if the contract requires that.
 func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (*Deployment, error) {
+	if err := u.growFirst(ctx, wanted); err != nil {
+		return nil, fmt.Errorf("the project was not updated, because its guest must grow first: %w", err)
+	}
 	g := u.Project.Guest()
 	guest, err := u.Options.Contracts.CheckUpdate(ctx, g)
 	moving := errors.Is(err, ErrMoving) && u.Project.Has(u.Secret) // An earlier run may have begun the move.
@@ -208,6 +220,9 @@ func (u *ProjectUpdate) prepare(ctx context.Context) (needed bool, _ error) {
 		if works, err := u.works(ctx, u.Options.Warn); works || err != nil {
 			return false, err
 		}
+	}
+	if err := u.build(ctx, g); err != nil {
+		return false, err
 	}
 	plan, err := u.plan(ctx, project.Stage)
 	if err != nil {

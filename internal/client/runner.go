@@ -82,14 +82,31 @@ func (s *runnerSession) next() (answer project.Answer, _ error) {
 // ask sends a request, and copies its log. If the outcome is no success, the error is a *ProjectError.
 func (s *runnerSession) ask(q project.Request, log io.Writer) (*project.Result, error) {
 	q.ID = rand.Text()
-	if err := json.NewEncoder(s).Encode(q); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDisconnected, err)
+	if err := s.send(q, nil); err != nil {
+		return nil, err
 	}
+	return s.await(q.ID, log)
+}
+
+// send writes a request, and the bytes that follow its line.
+func (s *runnerSession) send(q project.Request, data []byte) error {
+	q.Size = len(data)
+	line, err := json.Marshal(q)
+	if err != nil {
+		return err
+	}
+	if _, err := s.Write(append(append(line, '\n'), data...)); err != nil {
+		return fmt.Errorf("%w: %w", ErrDisconnected, err)
+	}
+	return nil
+}
+
+func (s *runnerSession) await(id string, log io.Writer) (*project.Result, error) {
 	for {
 		switch answer, err := s.next(); {
 		case err != nil:
 			return nil, err
-		case answer.Request != q.ID:
+		case answer.Request != id:
 		case answer.Result == nil:
 			_, _ = io.WriteString(log, answer.Log) // The update continues without its log.
 		case answer.Result.Outcome != project.Succeeded:

@@ -60,14 +60,17 @@ type Bundle struct {
 	archive []byte
 	// running has the services of the active profiles, if Open has read the archive.
 	running []string
+	// pulled has those of them that are not built.
+	pulled []string
 	manifest
 }
 
 type manifest struct {
 	Settings
-	Format   int      `json:"format,omitempty"`
-	Services []string `json:"services"`
-	Profiles []string `json:"profiles,omitempty"`
+	Format    int      `json:"format,omitempty"`
+	Services  []string `json:"services"`
+	Profiles  []string `json:"profiles,omitempty"`
+	BuildsAll bool     `json:"buildsAll,omitempty"`
 	// Variables names the variables that were set, and Filled those of them that were not empty.
 	Variables []string `json:"variables,omitempty"`
 	Filled    []string `json:"filled,omitempty"`
@@ -111,7 +114,7 @@ func (p *Project) LostVariables(b *Bundle) (lost []string, all bool) {
 
 // Bundle reads the mounted files, and packs the project.
 func (p *Project) Bundle(s Settings) (*Bundle, error) {
-	b := &Bundle{manifest: manifest{Settings: s, Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles}}
+	b := &Bundle{manifest: manifest{Settings: s, Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles, BuildsAll: p.buildsAll}}
 	b.Values = sets.List(p.values.Clone().Delete(b.Services...).Delete(""))
 	for _, name := range slices.Sorted(maps.Keys(p.variables)) {
 		if value := p.variables[name]; value != nil {
@@ -239,7 +242,9 @@ func Open(archive []byte) (*Bundle, error) {
 	if i := slices.IndexFunc(entries, func(e entry) bool { return e.header.Name == servicesFile }); i >= 0 {
 		for line := range strings.Lines(string(entries[i].content)) {
 			name, _, _ := strings.Cut(line, " ")
-			b.running = append(b.running, name)
+			if b.running = append(b.running, name); !strings.Contains(line, " "+project.BuiltRepository+" ") {
+				b.pulled = append(b.pulled, name)
+			}
 		}
 	}
 	return b, nil

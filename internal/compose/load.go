@@ -21,12 +21,17 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 // Options selects a project, like the flags of `docker compose`. Every field is optional.
 type Options struct {
 	Name                      string
 	Files, EnvFiles, Profiles []string
+	// Build, if set, says whether every service that has a build is built. By default, the deployed revision decides.
+	Build *bool
 	// Deployed returns the revision that runs under a name, or nil. Its profiles apply unless the user selects some.
 	Deployed func(name string) (*Bundle, error)
 }
@@ -45,7 +50,17 @@ type Project struct {
 	// Warnings describes what differs from the project's behavior on the user's machine.
 	Warnings []string
 
+	// Builds lists the images that the guest builds, each after its base images.
+	Builds []project.Build
+
 	model *types.Project
+	// buildsAll is the value of Options.Build. pulledBefore lists the services whose images the deployed revision pulls.
+	buildsAll    bool
+	pulledBefore []string
+	// builtImages has the image of each built service. baseImages lists the images that the builds pull.
+	builtImages map[string]string
+	baseImages  []string
+	contexts    map[string]*buildContext
 	// source names the Compose files in messages.
 	source string
 	// services contains the services of the active profiles.
@@ -68,6 +83,7 @@ type Project struct {
 // Load reads and checks a project.
 func Load(ctx context.Context, o Options) (*Project, error) {
 	p := &Project{uploads: map[string]*upload{}, directories: sets.New[string](), values: sets.New[string](), variables: map[string]*string{}}
+	p.builtImages, p.contexts = map[string]string{}, map[string]*buildContext{}
 	invalid := p.parse(ctx, o)
 	if invalid != nil { // A service may depend on one whose profile the deployed revision has.
 		all, chose := o, p.choseProfiles
@@ -86,7 +102,11 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 		if err != nil {
 			return nil, err
 		}
+		if deployed != nil {
+			p.buildsAll, p.pulledBefore = deployed.BuildsAll, deployed.pulled
+		}
 	}
+	p.buildsAll = ptr.Deref(o.Build, p.buildsAll)
 	if invalid != nil && len(p.profiles) == 0 {
 		return nil, p.inSource(invalid)
 	}

@@ -145,7 +145,7 @@ func TestRevisionDependsOnlyOnTheContents(t *testing.T) {
 func TestBadProjects(t *testing.T) {
 	for want, project := range map[string]files{
 		"there is no compose.yaml":                        {"other": ""},
-		"compose.yaml: service web: the guest does not":   {"compose.yaml": "services: {web: {build: .}}"},
+		"correct build.dockerfile":                        {"compose.yaml": "services: {web: {build: .}}"},
 		"KEY is missing a value; set it in .env":          oneService(`environment: {KEY: "${KEY:?}"}`),
 		"service web: env file":                           oneService("env_file: missing.env"),
 		"service web: ./missing does not exist":           oneService("volumes: [{type: bind, source: ./missing, target: /a, bind: {create_host_path: false}}]"),

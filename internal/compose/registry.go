@@ -35,8 +35,8 @@ func (p *Project) Credentials(ctx context.Context, content []byte) (project.Cred
 		return c, errors.New("it is not Docker's config.json: " + remedy)
 	}
 	asked := map[string]bool{}
-	for _, s := range p.services {
-		if registry := reference.Domain(s.image); !asked[registry] {
+	for _, image := range p.pulledImages() {
+		if registry := reference.Domain(image); !asked[registry] {
 			asked[registry] = true
 			key, login, err := config.login(ctx, registry)
 			if err != nil {
@@ -51,6 +51,21 @@ func (p *Project) Credentials(ctx context.Context, content []byte) (project.Cred
 		return c, errors.New("it has no password for a registry of the project's images: " + remedy)
 	}
 	return c, nil
+}
+
+// pulledImages returns the images that the services and the builds take from registries.
+func (p *Project) pulledImages() (images []reference.Named) {
+	for _, s := range p.services {
+		if s.image.Name() != project.BuiltRepository {
+			images = append(images, s.image)
+		}
+	}
+	for _, image := range p.baseImages {
+		if named, err := reference.ParseNormalizedNamed(image); err == nil && !strings.HasPrefix(image, "service:") {
+			images = append(images, named)
+		}
+	}
+	return images
 }
 
 func (c *dockerConfig) login(ctx context.Context, registry string) (key string, _ project.Login, _ error) {

@@ -51,6 +51,9 @@ func (p *Project) translate() error {
 	case len(m.Jobs)+len(m.Models) > 0:
 		return errors.New("the guest's Compose knows neither jobs nor models: remove them")
 	}
+	if err := p.planBuilds(); err != nil {
+		return err
+	}
 	if err := p.translateResources(); err != nil {
 		return err
 	}
@@ -85,15 +88,21 @@ func (p *Project) translate() error {
 func (p *Project) translateService(c types.ServiceConfig) (types.ServiceConfig, service, error) {
 	s := service{name: c.Name, oneShot: p.isOneShot(&c), replicas: c.GetScale(), platform: c.Platform}
 	var err error
+	built := p.builtImages[c.Name]
+	if built == "" && (c.Build == nil || p.isBuilt(&c)) { // The service may share the image of another one.
+		built = p.builtImages[p.builderOf(c.Image)]
+	}
 	switch {
-	case c.Image == "":
-		return c, s, errors.New("the guest does not build images: push the image to a registry, and name it in image")
-	case c.PullPolicy == types.PullPolicyBuild || c.PullPolicy == types.PullPolicyNever:
-		return c, s, fmt.Errorf("the guest must pull the image: push it to a registry, and remove pull_policy: %s", c.PullPolicy)
 	case !platformPattern.MatchString(c.Platform):
 		return c, s, fmt.Errorf("invalid platform %q: use a value such as linux/amd64", c.Platform)
+	case built != "":
+		c.Image, c.PullPolicy = built, ""
+	case p.isBuilt(&c):
+		return c, s, errors.New("its image is built only if its profile is active")
+	case c.PullPolicy == types.PullPolicyBuild || c.PullPolicy == types.PullPolicyNever:
+		return c, s, fmt.Errorf("no service builds its image: add a build, or push the image to a registry, and remove pull_policy: %s", c.PullPolicy)
 	case c.Build != nil:
-		p.warnf("the service %s is not built: the guest pulls its image", c.Name)
+		p.warnf("the service %s is not built: the guest pulls %s; to build it instead, add --build", c.Name, c.Image)
 	}
 	if s.image, err = reference.ParseNormalizedNamed(c.Image); err != nil {
 		return c, s, fmt.Errorf("invalid image %q: use NAME:TAG, and set the variables that it contains", c.Image)

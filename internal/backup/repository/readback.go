@@ -15,6 +15,9 @@ import (
 // maxLinks limits the symbolic links that ReadFile follows.
 const maxLinks = 8
 
+// maxSizedFiles limits the memory of SizeBelow.
+const maxSizedFiles = 1 << 16
+
 // ReadBack reads everything that a restore of a tree requires. It returns ErrDamaged if a part is
 // missing or corrupt.
 func (r *Repository) ReadBack(ctx context.Context, tree format.ID) error {
@@ -73,9 +76,12 @@ func (r *Repository) hasUsable(h handle) bool {
 // ReadFile returns a file of a tree by its absolute path, and follows symbolic links. It returns fs.ErrNotExist
 // unless the tree has a regular file there, with at most limit bytes.
 func (r *Repository) ReadFile(ctx context.Context, tree format.ID, name string, limit int) (content []byte, _ error) {
-	node, err := r.lookUp(ctx, tree, name, maxLinks)
+	node, err := lookUp(ctx, r.LoadBlob, tree, name, maxLinks)
 	if err != nil {
 		return nil, err
+	}
+	if node.Type != format.File {
+		return nil, fs.ErrNotExist
 	}
 	for _, chunk := range node.Content {
 		data, err := r.LoadBlob(ctx, format.DataBlob, chunk)
@@ -89,16 +95,39 @@ func (r *Repository) ReadFile(ctx context.Context, tree format.ID, name string, 
 	return content, nil
 }
 
-func (r *Repository) lookUp(ctx context.Context, root format.ID, name string, links int) (*format.Node, error) {
+// SizeBelow returns the total size of the files below a directory of a tree. It ignores what it cannot read.
+func (w *Writer) SizeBelow(ctx context.Context, tree format.ID, dir string) (size int64) {
+	node, err := lookUp(ctx, w.LoadBlob, tree, dir, 0)
+	if err != nil {
+		return 0
+	}
+	for pending := []format.Node{*node}; len(pending) > 0 && len(pending) < maxSizedFiles; pending = pending[1:] {
+		if size += int64(pending[0].Size); pending[0].Subtree != nil { //nolint:gosec // the transfer has limited the sizes
+			below, _ := loadTree(ctx, w.LoadBlob, *pending[0].Subtree)
+			pending = append(pending, below.Nodes...)
+		}
+	}
+	return size
+}
+
+func loadTree(ctx context.Context, load loadFunc, id format.ID) (format.Tree, error) {
+	data, err := load(ctx, format.TreeBlob, id)
+	if err != nil {
+		return format.Tree{}, err
+	}
+	tree, err := format.DecodeTree(data)
+	if err != nil {
+		return tree, fmt.Errorf("%w: tree %s: %w", ErrDamaged, id.Short(), err)
+	}
+	return tree, nil
+}
+
+func lookUp(ctx context.Context, load loadFunc, root format.ID, name string, links int) (*format.Node, error) {
 	parts, dir := strings.Split(strings.TrimPrefix(path.Clean(name), "/"), "/"), root
 	for i, part := range parts {
-		data, err := r.LoadBlob(ctx, format.TreeBlob, dir)
+		tree, err := loadTree(ctx, load, dir)
 		if err != nil {
 			return nil, err
-		}
-		tree, err := format.DecodeTree(data)
-		if err != nil {
-			return nil, fmt.Errorf("%w: tree %s: %w", ErrDamaged, dir.Short(), err)
 		}
 		switch node := tree.Find(part); {
 		case node != nil && node.Type == format.Symlink && links > 0:
@@ -106,8 +135,8 @@ func (r *Repository) lookUp(ctx context.Context, root format.ID, name string, li
 			if !path.IsAbs(target) {
 				target = path.Join("/", path.Join(parts[:i]...), target)
 			}
-			return r.lookUp(ctx, root, path.Join(target, path.Join(parts[i+1:]...)), links-1)
-		case node != nil && node.Type == format.File && i == len(parts)-1:
+			return lookUp(ctx, load, root, path.Join(target, path.Join(parts[i+1:]...)), links-1)
+		case node != nil && i == len(parts)-1:
 			return node, nil
 		case node == nil || node.Subtree == nil:
 			return nil, fs.ErrNotExist

@@ -30,9 +30,9 @@ type deployOptions struct {
 	// createOptions has the flags that describe the guest.
 	createOptions
 	compose.Options
-	registryAuth                   string
-	skipped                        []string
-	pull, rollback, yes, stopFirst bool
+	registryAuth                          string
+	skipped                               []string
+	pull, build, rollback, yes, stopFirst bool
 }
 
 // newDeploy returns `kubectl infra deploy`.
@@ -44,9 +44,9 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 		Short:      "Create or update a guest from a Docker Compose project",
 		Long: "Create or update a guest from a Docker Compose project. The files and the default NAME are found as docker compose finds them. " +
 			"The project goes into the Secret NAME-compose, and the Infra NAME runs it with backups and a check.\n\n" +
-			"An update pulls the images, shows its plan, takes a backup, and only then changes anything. " +
+			"An update pulls or builds the images in the guest, shows its plan, takes a backup, and only then changes anything. " +
 			"Images stay pinned until you change their references or use --pull. " +
-			"If a flag for the guest, the profiles, the registry or the mounts is omitted, it keeps its value. A new size, host or port moves the project " +
+			"If a flag for the guest, the profiles, the builds, the registry or the mounts is omitted, it keeps its value. A new size, host or port moves the project " +
 			"to a new guest after the update.\n\nIf you press Ctrl-C or --timeout expires, an update that has begun continues.",
 		Example: "  kubectl infra deploy\n  kubectl infra deploy blog -f compose.yaml -f compose.prod.yaml --env-file prod.env --memory 2Gi\n" +
 			"  kubectl infra deploy --pull\n  kubectl infra deploy blog --rollback\n  kubectl infra deploy staging --from blog@latest\n" +
@@ -76,7 +76,9 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringArrayVar(&o.Profiles, "profile", nil, `Profile whose services also run. You can repeat the flag. "" selects none.`)
 	flags.StringVar(&o.registryAuth, "registry-auth", "", `Docker's config.json with the passwords for private images. "" removes the passwords.`)
 	flags.StringArrayVar(&o.skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
-	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, and pin the images that it now names. Without a Compose file, this uses the deployed project.")
+	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, including those of base images, and pin the images that it now names. "+
+		"Without a Compose file, this uses the deployed project, and builds nothing.")
+	flags.BoolVar(&o.build, "build", false, "Build every service that has a build, even if its image names a registry.")
 	flags.BoolVar(&o.rollback, "rollback", false, "Return to the last project that worked, with its images.")
 	o.addPlacementFlags(flags)
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, `Published TCP port that anyone can reach, such as 80 or http=8080. The host chooses the public port. You can repeat the flag. "" closes all.`)
@@ -104,7 +106,7 @@ func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
 	case len(args) == 1:
 		o.Name = args[0]
 	}
-	for _, name := range []string{"pull", "from", "skip-mount"} {
+	for _, name := range []string{"pull", "build", "from", "skip-mount"} {
 		if o.rollback && cmd.Flags().Changed(name) {
 			return usage(cmd, "--rollback cannot be combined with --%s", name)
 		}
@@ -152,6 +154,12 @@ func (r *deployment) run(ctx context.Context) error {
 		return r.explain(ctx, err)
 	}
 	r.log.Add(compose.Values(r.update.Secret))
+	if p := r.project; p != nil {
+		r.update.Sources = client.Sources{Builds: p.Builds, Contexts: p.Contexts(), Pull: r.pull}
+		for i := range p.Builds {
+			r.log.Add(p.Builds[i].Secrets)
+		}
+	}
 	r.warnOfUnusedPorts(wanted)
 	if r.dryRun != dryRunNone {
 		return r.preview(ctx, wanted)
@@ -173,6 +181,9 @@ func (r *deployment) load(ctx context.Context) (err error) {
 		return r.connect(ctx) // The local files may be broken or absent.
 	}
 	o := r.Options
+	if r.cmd.Flags().Changed("build") {
+		o.Build = &r.build
+	}
 	o.Deployed = func(name string) (*compose.Bundle, error) {
 		if len(validation.IsDNS1123Label(name)) > 0 {
 			return nil, fmt.Errorf("the project's name %q cannot name a guest: specify another, as in kubectl infra deploy app", name)
@@ -238,7 +249,7 @@ func (r *deployment) connect(ctx context.Context) error {
 
 // pack determines the data of the Secret.
 func (r *deployment) pack(ctx context.Context) error {
-	for _, name := range []string{"registry-auth", "skip-mount", "profile", "env-file"} {
+	for _, name := range []string{"registry-auth", "build", "skip-mount", "profile", "env-file"} {
 		if r.project == nil && !r.rollback && r.cmd.Flags().Changed(name) {
 			return fmt.Errorf("--%s requires the project's files, but %w", name, compose.ErrNoFile)
 		}

@@ -26,7 +26,7 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	}
 
 	write("web: {build: .}")
-	p.refuses(t, "compose.yaml: service web: the guest does not build images", deploy)
+	p.refuses(t, "correct build.dockerfile", deploy)
 	write(`web: {image: nginx, environment: {KEY: the-password}, volumes: ["/srv/old:/a"]}`)
 	testwait.Until(t, "the refusal of local guests", func() error {
 		if r := p.do(t.Context(), "offers"); !strings.Contains(r.out, "process") {

@@ -147,6 +147,9 @@ func (r *deployment) preview(ctx context.Context, wanted *client.Deployment) (er
 		r.printOutcome(wanted, r.stored.Has(r.update.Secret), false)
 		return nil
 	}
+	if len(r.update.Sources.Builds) > 0 {
+		r.warn("the output contains no sources, so a guest can run it only if a deploy has built the same images there")
+	}
 	// Routes, approvals and other lists that deploy does not write stay out of the manifest, so that applying it keeps them.
 	c := wanted.Declared(client.GuestContract)
 	own := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: r.Name, Labels: map[string]string{client.LabelProject: "true"}}, Spec: v1alpha1.InfraSpec{

@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// maxUpdateOutput limits how much of a guest's output an update shows.
-const maxUpdateOutput = 1 << 20
+// maxUpdateOutput limits how much of a guest's output an update shows. A build can print a lot.
+const maxUpdateOutput = 32 << 20
 
 // newUpdate connects an update to the terminal.
 func (r *deployment) newUpdate() *client.ProjectUpdate {

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -86,6 +87,9 @@ func (p *pass) commit(ctx context.Context, w *repository.Writer, s repository.Sn
 	a := p.c.Status.Attempt
 	s.Architecture, p.data().Architecture = p.memory.architecture, p.memory.architecture
 	s.Award, s.Manifest = market.URI(a.DID, recovery.AwardKey(recovery.KeyOf(a))), from.manifest
+	if strings.Contains(p.c.Spec.Prepare, project.Program) { // Images come and go, which must not look like a loss of data.
+		s.Size = max(s.Size-w.SizeBelow(ctx, s.Tree, project.SavedImages), min(s.Size, 1))
+	}
 	if from.secret != nil {
 		if s.Secret, err = w.SaveSecret(ctx, from.secret); err != nil {
 			return s, err

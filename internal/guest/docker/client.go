@@ -227,11 +227,15 @@ func (c *Client) Events(ctx context.Context, handle func(Event)) error {
 // Compose runs docker compose. Its environment is almost empty, because a service would otherwise receive the
 // guest's value for a variable that the user has not set.
 func (*Client) Compose(ctx context.Context, output io.Writer, args ...string) error {
-	cmd := exec.CommandContext(ctx, "docker-compose", args...) //nolint:gosec // the callers choose the arguments
-	cmd.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root"}
-	cmd.Stdout, cmd.Stderr = output, output
-	if err := cmd.Run(); err != nil {
+	if err := command(ctx, output, "docker-compose", args...).Run(); err != nil {
 		return fmt.Errorf("docker compose has failed (%s)", strings.TrimSpace(err.Error()))
 	}
 	return nil
+}
+
+func command(ctx context.Context, output io.Writer, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...) //nolint:gosec // the callers choose the arguments
+	cmd.Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root"}
+	cmd.Stdout, cmd.Stderr = output, output
+	return cmd
 }

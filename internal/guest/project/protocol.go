@@ -5,7 +5,7 @@ import (
 )
 
 // Version is the version of the protocol. It increases whenever a plugin requires more of the runner.
-const Version = 1
+const Version = 2
 
 // SessionCommand is the shell command that starts a session. Each line of its input is a Request, and each line
 // of its output is an Answer. The first Answer has only the runner's version, which is 0 if there is no runner.
@@ -30,6 +30,25 @@ const (
 	Previous Operation = "Previous"
 )
 
+// Before Stage, a project that builds sends Unbuilt, the next three operations for each context that it needs, and BuildImages.
+const (
+	// Unbuilt returns the Images that the guest lacks. Further sessions then wait until this one has built them.
+	Unbuilt Operation = "Unbuilt"
+	// Compare returns the Indexes of the Buckets that differ in the guest's copy of Context.
+	Compare Operation = "Compare"
+	// List names the Files in those buckets, and returns the Indexes of those whose contents the guest lacks.
+	List Operation = "List"
+	// Upload changes the guest's copy. The contents follow in order, compressed with DEFLATE, in requests of the kind Data.
+	Upload Operation = "Upload"
+	// Data has no answer. Its line is followed by Size bytes, and an empty one ends the upload.
+	Data Operation = "Data"
+	// BuildImages runs Builds in order with the credentials in Secret, and saves their images in the data.
+	BuildImages Operation = "BuildImages"
+)
+
+// MaxDataSize limits the Size of a request.
+const MaxDataSize = 1 << 20
+
 // Request is a message to the runner.
 type Request struct {
 	ID        string    `json:"id"`
@@ -37,6 +56,18 @@ type Request struct {
 	Secret    Secret    `json:"secret,omitzero"`
 	SecretID  SecretID  `json:"secretID,omitzero"`
 	Backup    string    `json:"backup,omitempty"`
+
+	Images  []string `json:"images,omitempty"`
+	Context string   `json:"context,omitempty"`
+	Buckets []string `json:"buckets,omitempty"`
+	Files   []File   `json:"files,omitempty"`
+	Size    int      `json:"size,omitempty"`
+	Builds  []Build  `json:"builds,omitempty"`
+	// Contexts has the keys of all contexts of the project. The guest deletes the others.
+	Contexts []string `json:"contexts,omitempty"`
+	// Pull refreshes the base images. Room is the number of bytes that all saved images may have.
+	Pull bool  `json:"pull,omitempty"`
+	Room int64 `json:"room,omitempty"`
 }
 
 // Answer is a message from the runner. A request gets any number of answers with a Log, and then one with a Result.
@@ -73,7 +104,9 @@ type Result struct {
 	Plan     *Plan    `json:"plan,omitempty"`
 	Archive  []byte   `json:"archive,omitempty"`
 	Backup   string   `json:"backup,omitempty"`
-	// CanRollBack is true if Expect has found another revision that has worked.
+	Images   []string `json:"images,omitempty"`
+	Indexes  []int    `json:"indexes,omitempty"`
+	// CanRollBack is true if Expect has found another revision that has worked, or Unbuilt has found any.
 	CanRollBack bool `json:"canRollBack,omitempty"`
 }
 

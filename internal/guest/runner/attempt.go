@@ -40,6 +40,8 @@ type attempt struct {
 	Deploy, Retry, Repeat, AfterOutage bool
 	// Refusal says why the Secret's revision cannot be staged. The attempt then starts the active revision.
 	Refusal string
+	// Substitution is a warning that the attempt starts the last good revision, because the Secret's is not built.
+	Substitution string
 	// Revision is the revision that the attempt starts.
 	Revision string
 	// CreatedAt is when the switch has ended, and ProgressAt is when a container was last started.

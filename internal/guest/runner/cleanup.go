@@ -12,12 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 // stagedLifetime is how long a staged revision waits for its Secret.
 const stagedLifetime = time.Hour
 
-// repositoriesFile lists the repositories that the project has used, and the IDs of the images that it has loaded.
+// repositoriesFile lists the repositories that the project has used, and the IDs of the images that it has loaded or built.
 // The cleanup deletes no other image.
 const repositoriesFile = "repositories.json"
 
@@ -47,6 +48,11 @@ func (r *Runner) cleanUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	recent, err := r.forgetBuilds(pins)
+	if err != nil {
+		return err
+	}
+	pins = append(pins, recent...)
 	if err := r.removeImages(ctx, pins); err != nil {
 		return err
 	}
@@ -122,12 +128,13 @@ func (r *Runner) removeImages(ctx context.Context, pins []string) error {
 	return nil
 }
 
-// ownNames returns the names that an image has in the given repositories. An image that was built in the guest
-// has no digest, and is left alone.
+// ownNames returns the names that an image has in the given repositories, or from the runner's builds. An image that
+// the user has built in the guest has no digest, and is left alone.
 func ownNames(image docker.Image, repositories []string) (names []string) {
 	if slices.Contains(repositories, image.ID) && len(image.RepoTags)+len(image.RepoDigests) == 0 {
 		return []string{image.ID}
 	}
+	names = slices.DeleteFunc(slices.Clone(image.RepoTags), func(tag string) bool { return !project.IsBuilt(tag) })
 	for _, pin := range image.RepoDigests {
 		if repository, _, _ := strings.Cut(pin, "@"); slices.Contains(repositories, repository) {
 			tags := slices.DeleteFunc(slices.Clone(image.RepoTags), func(tag string) bool { return !strings.HasPrefix(tag, repository+":") })

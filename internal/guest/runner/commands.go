@@ -31,7 +31,7 @@ func (r *Runner) Check(ctx context.Context, revision string) (warnings []string,
 	switch id := secret.ID(); {
 	case err != nil:
 		return nil, err
-	case revision != "" && revision != id.Revision:
+	case revision != "" && (revision != id.Revision || a.Substitution != ""):
 		return nil, errors.New("the guest has another revision")
 	case !r.serviceRuns():
 		return nil, errNoService

@@ -53,7 +53,7 @@ func changes(old, v *revision, f facts) (list []project.Change) {
 	var recreated []string
 	for _, s := range v.services {
 		if before := old.service(s.name); before == nil {
-			list = append(list, project.Change{Service: s.name, Action: project.Add, NewImage: s.image})
+			list = append(list, project.Change{Service: s.name, Action: project.Add, NewImage: v.shown(s)})
 		} else if change := compare(old, v, before, s, f); change.Action != "" {
 			list, recreated = append(list, change), append(recreated, s.name)
 		}
@@ -83,8 +83,8 @@ func compare(old, v *revision, before, s *service, f facts) project.Change {
 	c := project.Change{Service: s.name}
 	switch oldPin, pin := old.pins[before.image], v.pins[s.image]; {
 	case oldPin == pin:
-	case before.image != s.image:
-		c.OldImage, c.NewImage = before.image, s.image
+	case before.image != s.image || project.IsBuilt(s.image):
+		c.OldImage, c.NewImage = old.shown(before), v.shown(s)
 	default:
 		c.OldImage, c.NewImage = withDigest(s.image, oldPin), withDigest(s.image, pin)
 	}
@@ -101,6 +101,14 @@ func compare(old, v *revision, before, s *service, f facts) project.Change {
 		c.Action = project.Recreate
 	}
 	return c
+}
+
+// shown returns a service's image for a user, to whom the hash of a build's inputs means nothing.
+func (v *revision) shown(s *service) string {
+	if !project.IsBuilt(s.image) {
+		return s.image
+	}
+	return fmt.Sprintf("built (%.12s)", cmp.Or(strings.TrimPrefix(v.pins[s.image], "sha256:"), "new"))
 }
 
 func withDigest(image, pin string) string {

@@ -6,6 +6,8 @@
 //  2. Switching replaces the uploads, removes what Compose would leave alone, and lets Compose create the containers.
 //  3. Starting starts the containers in the order of their dependencies, and waits until they work.
 //
+// Only a deploy builds, because only the plugin has the sources. It does so before it stages, and the images become data.
+//
 // The decisions are functions without I/O: [nextAttempt], [planSwitch], [planStart] and [describe]. Every phase
 // can be repeated, so a runner that has crashed continues with the phase in its status.
 //
@@ -16,5 +18,5 @@
 //	.state/active          a link to the revision that was started last
 //	.state/good, previous  links to the last two revisions that have worked
 //	.state/mounts/KEY      the record of an upload
-//	.state/runner/         saved images, and the last answers of the registries
+//	.state/runner/         saved images, the results of builds, and the last answers of the registries
 package runner

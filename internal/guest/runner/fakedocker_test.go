@@ -292,6 +292,37 @@ func (d *fakeDocker) Pull(ctx context.Context, name, _ string, auth docker.Auth)
 	return digest, err
 }
 
+// Build follows the Dockerfile's only word. Every build has a new result.
+func (d *fakeDocker) Build(ctx context.Context, _ io.Writer, _ []string, args ...string) error {
+	switch text(d.g.run("build", "Dockerfile")) {
+	case "fail":
+		return errors.New("exit status 1")
+	case "fill":
+		d.g.filled.Store(5 << 30)
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return d.call(true, func() error {
+		d.g.builds++
+		tag := args[slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--tag=") })][len("--tag="):]
+		if old, err := d.find(tag); err == nil {
+			d.images[old.ID] = docker.Image{ID: old.ID}
+		}
+		id := fmt.Sprint("built-", d.g.builds)
+		d.images[id] = docker.Image{ID: id, RepoTags: []string{tag}}
+		return nil
+	})
+}
+
+func (*fakeDocker) BuildProcesses() []string { return nil }
+
+func (*fakeDocker) Tag(context.Context, string, string) error { return nil }
+
+func (d *fakeDocker) PruneBuildCache(context.Context, int64) error {
+	d.g.filled.Store(0)
+	return nil
+}
+
 func (d *fakeDocker) RemoveImage(_ context.Context, name string) error {
 	return d.call(true, func() error {
 		image, _ := d.find(name)

@@ -143,6 +143,9 @@ func (r *Runner) pullAhead(ctx context.Context, secrets string, log io.Writer) e
 		return err
 	}
 	for _, s := range v.services {
+		if project.IsBuilt(s.image) {
+			continue
+		}
 		fmt.Fprintln(log, "Pulling the image of", s.name)
 		_, _ = r.pull(ctx, s, "", []byte(text(filepath.Join(secrets, project.KeyRegistry)))) // Staging reports the error.
 	}

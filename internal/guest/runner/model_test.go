@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,6 +48,9 @@ type guestModel struct {
 	history []string
 	// runs counts the starts of each migration since the last deploy.
 	runs map[string]int
+	// filled is the disk space that builds have used, and builds counts them.
+	filled atomic.Int64
+	builds int
 	// onStop runs when a container receives its signal.
 	onStop func(*fakeContainer)
 }
@@ -74,6 +78,7 @@ func memoryDir(t *testing.T) string {
 func (g *guestModel) replaceGuest() {
 	next := &Runner{files: files{root: memoryDir(g.t), beforeWrite: g.step}, resolve: g.resolve}
 	next.fenced, next.now = func() bool { return false }, func() time.Time { return g.now }
+	next.space = func() (free, total int64) { return 5<<30 - g.filled.Load(), 10 << 30 }
 	next.takeOver = func(context.Context) error { return nil }
 	d := &fakeDocker{g: g, session: 1, images: map[string]docker.Image{}}
 	if g.Runner != nil {

@@ -141,10 +141,14 @@ func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Se
 	if ctx.Err() != nil {
 		return err
 	}
-	a.Refusal = err.Error()
-	last := r.revisionOf(active)
-	if !a.AfterOutage || last == "" || last == a.Secret.Revision {
-		return err
+	last := r.revisionOf(good)
+	if errors.Is(err, errUnbuilt) && last != "" && last != a.Secret.Revision {
+		a.Substitution = "the last project that worked runs instead of the deployed one, because " + err.Error()
+	} else {
+		a.Refusal, last = err.Error(), r.revisionOf(active)
+		if !a.AfterOutage || last == "" || last == a.Secret.Revision {
+			return err
+		}
 	}
 	fmt.Fprintln(log, "Starting the project that ran before")
 	if secret.Archive, err = os.ReadFile(r.state(last, project.KeyArchive)); err != nil {
@@ -171,6 +175,9 @@ func (r *Runner) switchingPhase(ctx context.Context, a *attempt, log io.Writer) 
 	}
 	if a.Warnings, err = r.switchTo(ctx, a.Revision, log); err != nil {
 		return err
+	}
+	if a.Substitution != "" {
+		a.Warnings = append(a.Warnings, a.Substitution)
 	}
 	warn(log, slices.DeleteFunc(slices.Clone(a.Warnings), func(warning string) bool { return slices.Contains(a.Shown, warning) }))
 	a.Phase, a.CreatedAt, a.ProgressAt = phaseStarting, r.now(), r.now()

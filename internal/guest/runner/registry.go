@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net"
 	"net/http"
 	"net/url"
@@ -21,6 +22,7 @@ import (
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 const (
@@ -103,6 +105,9 @@ func (r *Runner) ProtectImages(ctx context.Context) error {
 			return err
 		}
 		for _, image := range slices.Sorted(maps.Keys(v.pins)) {
+			if project.IsBuilt(image) {
+				continue
+			}
 			pin, credential := v.pins[image], authFor(secret.Credentials, image)
 			if link == active && pin != image {
 				if digest, err := r.resolve(asking, image, credential); err == nil && !strings.HasSuffix(pin, "@"+digest) {
@@ -137,7 +142,7 @@ func (r *Runner) protectImage(ctx, asking context.Context, pin string, credentia
 	case !errors.Is(err, errVanished):
 		return fmt.Errorf("its registry did not answer: %w", err)
 	}
-	if err := r.saveImage(ctx, pin); err != nil {
+	if err := r.saveImage(ctx, pin, math.MaxInt64); err != nil {
 		return fmt.Errorf("its registry has dropped it, and it cannot be saved: %w", err)
 	}
 	return nil

@@ -35,6 +35,10 @@ type engine interface {
 	Save(ctx context.Context, id string) (io.ReadCloser, error)
 	Load(ctx context.Context, archive io.Reader) error
 	RemoveImage(ctx context.Context, name string) error
+	Build(ctx context.Context, output io.Writer, environment []string, args ...string) error
+	BuildProcesses() []string
+	Tag(ctx context.Context, id, name string) error
+	PruneBuildCache(ctx context.Context, keep int64) error
 }
 
 // Runner runs the project of a guest.
@@ -47,6 +51,8 @@ type Runner struct {
 	// takeOver makes sure that the project's unit runs this package.
 	takeOver func(ctx context.Context) error
 	now      func() time.Time
+	// space returns the free and the total bytes of the disk.
+	space func() (free, total int64)
 	// surveyedAt is when this process has last asked the registries.
 	surveyedAt time.Time
 }
@@ -55,7 +61,7 @@ type Runner struct {
 func New() *Runner {
 	r := &Runner{
 		files: files{root: "/", beforeWrite: func() error { return nil }}, docker: docker.New(docker.IsActive),
-		resolve: resolveInRegistry, fenced: freeze.Fenced, now: time.Now,
+		resolve: resolveInRegistry, fenced: freeze.Fenced, now: time.Now, space: diskSpace,
 	}
 	r.takeOver = r.replaceScript
 	return r

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path"
@@ -32,8 +33,12 @@ func (f files) savedImageFile(pin string) string {
 	return f.state(imagesDir, project.Digest([]byte(pin))+".json")
 }
 
-// saveImage adds a local image to the data. The caller holds the shared lock.
-func (r *Runner) saveImage(ctx context.Context, pin string) error {
+// saveImage adds a local image to the data, unless all saved images would then exceed room bytes. The caller holds
+// the shared lock.
+func (r *Runner) saveImage(ctx context.Context, pin string, room int64) error {
+	if r.isSaved(pin) {
+		return nil
+	}
 	image, err := r.docker.Image(ctx, pin)
 	if err != nil {
 		return err
@@ -52,6 +57,9 @@ func (r *Runner) saveImage(ctx context.Context, pin string) error {
 	if err != nil {
 		return err
 	}
+	if size := sizeOfFiles(work) + sizeOfFiles(r.state(imagesDir, blobsDir)); size > room {
+		return fmt.Errorf("the project's images would have %d MiB, which its backups have no room for: raise data.maxSize in the Infra", size>>20)
+	}
 	if err := syncAll(work); err != nil {
 		return err
 	}
@@ -67,6 +75,16 @@ func (r *Runner) saveImage(ctx context.Context, pin string) error {
 	}
 	saved.ID = image.ID
 	return r.writeJSON(r.savedImageFile(pin), saved)
+}
+
+func sizeOfFiles(dir string) (size int64) {
+	entries, _ := os.ReadDir(dir) // The directory may not exist.
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			size += info.Size()
+		}
+	}
+	return size
 }
 
 // receiveImage writes the blobs that the data lacks into a directory.

@@ -1,9 +1,12 @@
 package runner
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 
@@ -15,6 +18,29 @@ type session struct {
 	*Runner
 	// expected is the ID of the request for an attempt that Expect has made.
 	expected string
+	requests <-chan incoming
+	// unlock is set while the session holds buildLock. mirror is the context that it has compared last.
+	unlock func()
+	mirror *mirror
+}
+
+// incoming is a request with the bytes that follow its line.
+type incoming struct {
+	project.Request
+	data []byte
+}
+
+func readRequest(in *bufio.Reader) (q incoming, _ error) {
+	line, err := in.ReadBytes('\n')
+	if err == nil {
+		err = json.Unmarshal(line, &q.Request)
+	}
+	if err != nil || q.Size < 0 || q.Size > project.MaxDataSize {
+		return q, cmp.Or(err, errors.New("invalid size"))
+	}
+	q.data = make([]byte, q.Size)
+	_, err = io.ReadFull(in, q.data)
+	return q, err
 }
 
 // answerLog sends a log as answers to a request.
@@ -31,13 +57,13 @@ func (l answerLog) Write(p []byte) (int, error) {
 func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	requests, answers := make(chan project.Request), json.NewEncoder(out)
+	requests, answers := make(chan incoming), json.NewEncoder(out)
 	go func() { // It ends with the input, or with the process.
 		defer close(requests)
 		defer cancel()
-		for decoder := json.NewDecoder(in); ; {
-			var q project.Request
-			if decoder.Decode(&q) != nil {
+		for lines := bufio.NewReader(in); ; {
+			q, err := readRequest(lines)
+			if err != nil {
 				return
 			}
 			requests <- q
@@ -46,9 +72,13 @@ func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error
 	if err := answers.Encode(project.Answer{Version: new(project.Version)}); err != nil {
 		return err
 	}
-	s := &session{Runner: r}
+	s := &session{Runner: r, requests: requests}
+	defer s.endBuild()
 	for q := range requests {
-		result, err := s.handle(ctx, &q, answerLog{answers, q.ID})
+		if q.Operation == project.Data { // It belongs to an upload that has ended.
+			continue
+		}
+		result, err := s.handle(ctx, &q.Request, answerLog{answers, q.ID})
 		if diskFull(err) {
 			err = fmt.Errorf("the guest's disk is full, and kubectl infra status NAME shows the remedy: %w", err)
 		}
@@ -79,6 +109,13 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 		return s.await(ctx, q.SecretID, s.expected, log), nil
 	case project.Previous:
 		result.Backup, result.Archive, err = s.Previous()
+	case project.Unbuilt:
+		return s.unbuilt(ctx, q)
+	case project.Compare, project.List, project.Upload:
+		result.Indexes, err = s.synchronize(ctx, q)
+	case project.BuildImages:
+		defer s.endBuild()
+		err = s.build(ctx, q, log)
 	default:
 		err = fmt.Errorf("the runner does not know the operation %q: upgrade the installation", q.Operation)
 	}

@@ -37,11 +37,16 @@ func (r *Runner) stage(ctx context.Context, secret project.Secret, log io.Writer
 		return nil, err
 	}
 	defer discard()
+	pinned := maps.Clone(v.pins)
+	if err := r.pinBuilt(ctx, v); err != nil {
+		return nil, err
+	}
+	rebuilt := !maps.Equal(pinned, v.pins)
 	if err := r.fetchImages(ctx, v, secret.Credentials, log); err != nil {
 		return nil, err
 	}
 	plan, err := r.plan(ctx, v)
-	if err != nil || v.id == r.revisionOf(active) {
+	if err != nil || v.id == r.revisionOf(active) && !rebuilt {
 		return plan, err
 	}
 	if r.fenced() {

@@ -26,6 +26,7 @@ const (
 	Backups     = "Backups"
 	Services    = "Packaged services"
 	Compose     = "Compose projects"
+	Builds      = "Builds"
 	Recovery    = "Recovery"
 	Notify      = "Notifications"
 	Names       = "HTTPS names"

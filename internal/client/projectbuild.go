@@ -1,0 +1,175 @@
+package client
+
+import (
+	"bufio"
+	"compress/flate"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Sources are what the guest needs to build a project's images. The zero value builds nothing.
+type Sources struct {
+	// Builds lists each build after those of its base images.
+	Builds   []project.Build
+	Contexts []*project.Context
+	// Pull repeats every build with the newest base images.
+	Pull bool
+}
+
+// unbuilt asks for the images that the guest lacks.
+func (u *ProjectUpdate) unbuilt(ctx context.Context, g DeclaredGuest) (*project.Result, error) {
+	q := project.Request{Operation: project.Unbuilt, Pull: u.Sources.Pull}
+	for i := range u.Sources.Builds {
+		q.Images = append(q.Images, u.Sources.Builds[i].Image)
+	}
+	for _, c := range u.Sources.Contexts {
+		q.Contexts = append(q.Contexts, c.Key)
+	}
+	return u.ask(ctx, g, q)
+}
+
+// build has the guest build and save the images that it lacks.
+func (u *ProjectUpdate) build(ctx context.Context, g DeclaredGuest) error {
+	if len(u.Sources.Builds) == 0 {
+		return nil
+	}
+	lacking, err := u.unbuilt(ctx, g)
+	if err != nil {
+		return err
+	}
+	builds := slices.DeleteFunc(slices.Clone(u.Sources.Builds), func(b project.Build) bool { return !slices.Contains(lacking.Images, b.Image) })
+	if len(builds) == 0 {
+		return nil
+	}
+	for _, c := range u.Sources.Contexts {
+		reads := func(b project.Build) bool {
+			return b.Context == c.Key || slices.Contains(slices.Collect(maps.Values(b.Contexts)), c.Key)
+		}
+		if slices.ContainsFunc(builds, reads) {
+			if err := u.synchronize(ctx, g, c); err != nil {
+				return err
+			}
+		}
+	}
+	u.report("Building")
+	room := g.Deployment.Declared(g.Contract).Data.SizeLimit() - first(g.remembered().Backups, func(v1alpha1.Backup) bool { return true }).Size
+	_, err = u.ask(ctx, g, project.Request{
+		Operation: project.BuildImages, Builds: builds, Pull: u.Sources.Pull, Room: room, Secret: project.Secret{Credentials: u.Secret[project.KeyRegistry]},
+	})
+	return err
+}
+
+// synchronize sends what differs in the guest's copy of a context.
+func (u *ProjectUpdate) synchronize(ctx context.Context, g DeclaredGuest, c *project.Context) error {
+	differing, err := u.ask(ctx, g, project.Request{Operation: project.Compare, Context: c.Key, Buckets: project.Buckets(slices.Values(c.Files))})
+	if err != nil || len(differing.Indexes) == 0 {
+		return err
+	}
+	buckets := sets.New(differing.Indexes...)
+	listed := slices.DeleteFunc(slices.Clone(c.Files), func(f project.File) bool { return !buckets.Has(f.Bucket()) })
+	missing, err := u.ask(ctx, g, project.Request{Operation: project.List, Files: listed})
+	if err != nil {
+		return err
+	}
+	var wanted []project.File
+	for _, i := range sets.List(sets.New(missing.Indexes...)) {
+		if i < 0 || i >= len(listed) || !listed[i].Mode.IsRegular() {
+			return errors.New("the guest has asked for a file that the context does not have")
+		}
+		wanted = append(wanted, listed[i])
+	}
+	id := rand.Text()
+	if err := u.runner.send(project.Request{ID: id, Operation: project.Upload}, nil); err != nil {
+		return err
+	}
+	if err := u.upload(c, wanted); err != nil {
+		return err
+	}
+	if err := u.runner.send(project.Request{Operation: project.Data}, nil); err != nil {
+		return err
+	}
+	_, err = u.runner.await(id, u.Log)
+	return err
+}
+
+func (u *ProjectUpdate) upload(c *project.Context, files []project.File) error {
+	progress := Progress{Step: "Uploading the sources"}
+	for _, f := range files {
+		progress.TotalBytes += f.Size
+	}
+	frames := bufio.NewWriterSize(dataWriter{u.runner}, project.MaxDataSize/4)
+	compressor, _ := flate.NewWriter(frames, flate.BestSpeed) // The level is valid.
+	for _, f := range files {
+		content, err := c.Open(f.Path)
+		if err != nil {
+			return err
+		}
+		for left := f.Size; left > 0 && err == nil; left -= project.MaxDataSize {
+			var n int64
+			n, err = io.CopyN(compressor, content, min(left, project.MaxDataSize))
+			progress.Bytes += n
+			u.Options.Report(progress)
+		}
+		if err = errors.Join(err, content.Close()); errors.Is(err, io.EOF) {
+			return fmt.Errorf("%s has changed during the deploy: run the command again", f.Path)
+		} else if err != nil {
+			return err
+		}
+	}
+	if err := compressor.Close(); err != nil {
+		return err
+	}
+	return frames.Flush()
+}
+
+// dataWriter sends each write as a Data request.
+type dataWriter struct{ runner *runnerSession }
+
+func (w dataWriter) Write(p []byte) (int, error) {
+	return len(p), w.runner.send(project.Request{Operation: project.Data}, p)
+}
+
+// growFirst moves a project that builds to a larger guest before the build, which may be what needs the size.
+func (u *ProjectUpdate) growFirst(ctx context.Context, wanted *v1alpha1.Contract) error {
+	g := u.Project.Guest()
+	edited := g.Deployment.Declared(g.Contract).DeepCopy()
+	if len(u.Sources.Builds) == 0 || !grows(edited.Resources, wanted.Resources) {
+		return nil
+	}
+	if guest, err := u.Options.Contracts.CheckUpdate(ctx, g); guest == nil || err != nil {
+		return nil //nolint:nilerr // the update reports it
+	}
+	state, err := u.unbuilt(ctx, g)
+	if u.Close(); err != nil {
+		return err
+	}
+	o := *u.Options
+	if !state.CanRollBack { // The project has never worked, so an ordinary move would wait for its check for ever.
+		o.StopFirst, o.ignoreChecks = true, true
+	}
+	edited.Resources, edited.BidderDIDs = wanted.Resources, wanted.BidderDIDs
+	if _, err := u.Client.Reshape(ctx, g, edited, &o); err != nil {
+		return err
+	}
+	u.Project.Infra, err = u.Client.Deployment(ctx, g.Deployment.Target)
+	return err
+}
+
+// grows reports whether a size has more memory or storage. An amount that was left to the host counts as less.
+func grows(from, to *v1alpha1.ComputeResources) bool {
+	was, is := ptr.Deref(from, v1alpha1.ComputeResources{}), ptr.Deref(to, v1alpha1.ComputeResources{})
+	more := func(was, is *resource.Quantity) bool { return is != nil && (was == nil || is.Cmp(*was) > 0) }
+	return more(was.Memory, is.Memory) || more(was.Storage, is.Storage)
+}

@@ -1,0 +1,105 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+const (
+	// The build cache may fill one part in cacheShare of the disk.
+	cacheShare = 5
+	// A build leaves one part in reserveShare of the disk to the services, and at least minReserve bytes.
+	reserveShare, minReserve = 20, 256 << 20
+	// guardInterval is short, because a build can write a gigabyte in a second.
+	guardInterval = 50 * time.Millisecond
+)
+
+var (
+	errNoSpace  = errors.New("the guest has too little disk space: deploy with a larger --storage")
+	errNoMemory = errors.New("the guest has too little memory: deploy with a larger --memory")
+)
+
+func diskSpace() (free, total int64) {
+	var disk unix.Statfs_t
+	_ = unix.Statfs(project.Runner, &disk)                                  // Without the numbers, nothing fits.
+	return int64(disk.Bavail) * disk.Bsize, int64(disk.Blocks) * disk.Bsize //nolint:gosec // no disk is that large
+}
+
+// fits reports whether the services keep their reserve if further bytes are written.
+func (r *Runner) fits(size int64) bool {
+	free, total := r.space()
+	return free-size > max(total/reserveShare, minReserve)
+}
+
+// makeRoom deletes the build cache if further bytes do not fit.
+func (r *Runner) makeRoom(ctx context.Context, size int64) error {
+	if !r.fits(size) {
+		_ = r.docker.PruneBuildCache(ctx, 0) // Only the result counts.
+	}
+	if !r.fits(size) {
+		return errNoSpace
+	}
+	return nil
+}
+
+// guarded runs a step of a build, and protects the services from it. It ends the step before the disk is full, and
+// makes the kernel kill the step's processes first if memory runs out.
+func (r *Runner) guarded(ctx context.Context, step func(context.Context) error) error {
+	if err := r.makeRoom(ctx, 0); err != nil {
+		return err
+	}
+	kills := r.memoryKills()
+	running, stop := context.WithCancelCause(ctx)
+	var guard sync.WaitGroup
+	guard.Go(func() {
+		for tick := time.Tick(guardInterval); running.Err() == nil; {
+			for _, pid := range r.docker.BuildProcesses() {
+				_ = os.WriteFile("/proc/"+pid+"/oom_score_adj", []byte("1000"), 0) // The process may have exited.
+			}
+			if r.fenced() {
+				stop(errFenced)
+			} else if !r.fits(0) {
+				stop(errNoSpace)
+			}
+			select {
+			case <-tick:
+			case <-running.Done():
+			}
+		}
+	})
+	err, cause := step(running), context.Cause(running)
+	stop(nil)
+	guard.Wait()
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(cause, errNoSpace) || diskFull(err):
+		_ = r.docker.PruneBuildCache(context.WithoutCancel(ctx), 0) // The next build tries again.
+		return errNoSpace
+	case r.memoryKills() != kills:
+		return errNoMemory
+	}
+	return cmp.Or(cause, err)
+}
+
+// memoryKills returns a value that changes whenever the kernel kills a process of the guest for lack of memory.
+func (f files) memoryKills() string {
+	for _, counters := range []string{guest.ContainerMemoryEvents, "/proc/vmstat"} { // Only a container has the first.
+		for line := range strings.Lines(text(f.path(counters))) {
+			if strings.HasPrefix(line, "oom_kill ") {
+				return line
+			}
+		}
+	}
+	return ""
+}
