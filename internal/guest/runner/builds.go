@@ -71,7 +71,7 @@ func (r *Runner) pinBuilt(ctx context.Context, v *revision) error {
 
 // build runs all builds before it changes the data.
 func (r *Runner) build(ctx context.Context, q *project.Request, log io.Writer) error {
-	if _, err := r.docker.Session(ctx); err != nil { // The builder would start a stopped Docker.
+	if err := r.awaitDocker(ctx); err != nil {
 		return err
 	}
 	unlock, err := r.lock(ctx, imagesLock, unix.LOCK_SH)
@@ -102,6 +102,20 @@ func (r *Runner) build(ctx context.Context, q *project.Request, log io.Writer) e
 		}
 	}
 	return nil
+}
+
+// awaitDocker gives the Docker of a new guest time to start. The builder itself would start one that the user has stopped.
+func (r *Runner) awaitDocker(ctx context.Context) error {
+	for deadline := r.now().Add(time.Minute); ; {
+		if _, err := r.docker.Session(ctx); err == nil || r.now().After(deadline) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(dockerInterval / 4):
+		}
+	}
 }
 
 // buildOne returns the ID of the image. The argument ids has the images that the request has built so far.
