@@ -102,7 +102,7 @@ func (w *Writer) SizeBelow(ctx context.Context, tree format.ID, dir string) (siz
 		return 0
 	}
 	for pending := []format.Node{*node}; len(pending) > 0 && len(pending) < maxSizedFiles; pending = pending[1:] {
-		if size += int64(pending[0].Size); pending[0].Subtree != nil { //nolint:gosec // the transfer has limited the sizes
+		if size += int64(pending[0].Size); pending[0].Subtree != nil {
 			below, _ := loadTree(ctx, w.LoadBlob, *pending[0].Subtree)
 			pending = append(pending, below.Nodes...)
 		}

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -34,7 +35,7 @@ func TestConfirmationNamesAMissingCheck(t *testing.T) {
 func TestImportOfANewKeyAsksForAnExport(t *testing.T) {
 	t.Parallel()
 	p, file := plugin{testdev.Start(t, testdev.Options{})}, filepath.Join(t.TempDir(), "key")
-	require.NoError(t, os.WriteFile(file, []byte(formatKeys([][]byte{bytes.Repeat([]byte{7}, 32)})), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte(recovery.FormatKeys([][]byte{bytes.Repeat([]byte{7}, 32)})), 0o600))
 	require.Contains(t, p.do(t.Context(), "recovery-key", "import", file).err, "To save all keys")
 	require.Empty(t, p.do(t.Context(), "recovery-key", "import", file).err)
 }

@@ -7,11 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	textunicode "golang.org/x/text/encoding/unicode"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 )
 
 func TestKeyFilesAsUsersSaveThem(t *testing.T) {
 	keys := [][]byte{bytes.Repeat([]byte{0xab}, 32), bytes.Repeat([]byte{0xcd}, 32)}
-	clean := formatKeys(keys)
+	clean := recovery.FormatKeys(keys)
 	utf16, err := textunicode.UTF16(textunicode.LittleEndian, textunicode.UseBOM).NewEncoder().String(clean)
 	require.NoError(t, err)
 	for name, text := range map[string]string{

@@ -112,7 +112,7 @@ func (c *cli) systemctl(ctx context.Context, args ...string) error {
 	default:
 		return errors.New("the installation has no systemd unit")
 	}
-	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil { //nolint:gosec // the arguments are fixed words and the name of the unit
 		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
 	}
 	return nil

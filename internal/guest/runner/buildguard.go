@@ -32,7 +32,7 @@ var (
 func diskSpace() (free, total int64) {
 	var disk unix.Statfs_t
 	_ = unix.Statfs(project.Runner, &disk)                                  // Without the numbers, nothing fits.
-	return int64(disk.Bavail) * disk.Bsize, int64(disk.Blocks) * disk.Bsize //nolint:gosec // no disk is that large
+	return int64(disk.Bavail) * disk.Bsize, int64(disk.Blocks) * disk.Bsize
 }
 
 // fits reports whether the services keep their reserve if further bytes are written.
