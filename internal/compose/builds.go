@@ -86,6 +86,9 @@ func (p *Project) nameBuild(drafts map[string]*project.Build, service string, wa
 	switch {
 	case slices.Contains(waiting, service):
 		return fmt.Errorf("the builds of %s use each other's images: remove that cycle", strings.Join(waiting, ", "))
+	case b == nil && p.model.DisabledServices[service].Build != nil:
+		return fmt.Errorf("service %s: additional_contexts names the service %s, whose profile is not active: "+
+			"to build it without running it, replace its profiles with scale: 0", waiting[len(waiting)-1], service)
 	case b == nil:
 		return fmt.Errorf("service %s: additional_contexts names the service %s, which is not built: give it a build", waiting[len(waiting)-1], service)
 	case b.Image != "":

@@ -100,8 +100,11 @@ func TestBuildsAreRefusedOrWarnedOf(t *testing.T) {
 		"missing": "missing is not a directory", "{dockerfile: Other}": "build.dockerfile",
 	} {
 		_, err := load(t, building("web: {build: "+build+"}", nil), Options{})
-		assert.ErrorContains(t, err, want)
+		require.ErrorContains(t, err, want)
 	}
+	_, err := load(t, building(`a: {build: ., profiles: [build]}, b: {build: {context: ., additional_contexts: {x: "service:a"}}}`, nil), Options{})
+	require.ErrorContains(t, err, "replace its profiles with scale: 0")
+
 	p, err := load(t, building("web: {build: .}", files{"compose.override.yaml": "services: {web: {volumes: ['.:/app']}}"}), Options{})
 	require.NoError(t, err)
 	assert.Regexp(t, "setup for development.*compose.override.yaml", strings.Join(p.Warnings, ""))

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -135,12 +136,30 @@ func BenchmarkBuild(b *testing.B) {
 				infra-compose compose --file=/root/edit.yaml up --detach --wait miniflux`, rand.Text(), registryHost))
 			return nil
 		}))
+	before := p.received(b)
+	p.write(b, "app/version", rand.Text())
+	p.deploy(b)
+	upload := p.received(b) - before
+
+	const budget = 100 << 10
 	ours, theirs := times[0].Median(), times[1].Median()
-	row := measure.Row{
+	rows := []measure.Row{{
 		What: "Deploy of an edit", Ours: measure.Round(ours).String(), Theirs: fmt.Sprintf("docker build, save and up --wait: %s", measure.Round(theirs)),
 		Ratio: ours.Seconds() / theirs.Seconds(), Goal: measure.Allowing(theirs, 2*time.Second),
+	}, {
+		What: "Upload of an edit", Ours: fmt.Sprint(upload>>10, " KiB"), Theirs: "the budget: 100 KiB", Ratio: float64(upload) / budget, Goal: "≤ 1",
+	}}
+	for _, row := range rows {
+		row.Log(b)
 	}
-	if row.Log(b); *reportPath != "" {
-		require.NoError(b, measure.Report(*reportPath, machine, &measure.Section{Title: measure.Builds, Rows: []measure.Row{row}, Intro: fmt.Sprintf("Measured on %s.", machine)}))
+	if *reportPath != "" {
+		require.NoError(b, measure.Report(*reportPath, machine, &measure.Section{Title: measure.Builds, Rows: rows, Intro: fmt.Sprintf("Measured on %s.", machine)}))
 	}
+}
+
+// received returns all bytes that the guest's network has received.
+func (p *project) received(b *testing.B) int {
+	count, err := strconv.Atoi(p.ssh(b, "cat /sys/class/net/eth0/statistics/rx_bytes"))
+	require.NoError(b, err)
+	return count
 }

@@ -62,7 +62,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 			r.steps.show("")
 			switch {
 			case err != nil && cmd.Context().Err() != nil:
-				return &exit{code: interrupted, err: errors.New("interrupted: whatever has begun continues; to follow it, run the command again")}
+				return &exit{code: interrupted, err: errors.New("interrupted: a build stops, but whatever else has begun continues; to follow it, run the command again")}
 			case err != nil && ctx.Err() != nil:
 				return fmt.Errorf("the project was not ready after %s; to keep waiting, run the command again: %w", o.timeout, err)
 			}
