@@ -31,7 +31,7 @@ var (
 
 func diskSpace() (free, total int64) {
 	var disk unix.Statfs_t
-	_ = unix.Statfs(project.Runner, &disk)                                  // Without the numbers, nothing fits.
+	_ = unix.Statfs(project.Runner, &disk) // Without the numbers, nothing fits.
 	return int64(disk.Bavail) * disk.Bsize, int64(disk.Blocks) * disk.Bsize
 }
 
