@@ -33,7 +33,7 @@ func scriptedRunner(greeting, answers string) Connect {
 
 func TestOnlyTheAnswersToARequestCount(t *testing.T) {
 	t.Parallel()
-	s, err := openRunner(t.Context(), scriptedRunner("Welcome\n"+`{"version": 1}`, `{"request": "earlier", "result": {"outcome": "Succeeded"}}
+	s, err := openRunner(t.Context(), scriptedRunner(fmt.Sprintf("Welcome\n"+`{"version": %d}`, project.Version), `{"request": "earlier", "result": {"outcome": "Succeeded"}}
 		{"request": "ID", "log": "Starting"}
 		{"request": "ID", "result": {"outcome": "Failed", "message": "it has exited"}}`), nil)
 	require.NoError(t, err)
