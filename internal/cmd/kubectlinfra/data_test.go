@@ -18,7 +18,10 @@ func TestGuestData(t *testing.T) {
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
 	write := func(word string) { p.run(t, "exec", "db", "--", "sh", "-c", "printf "+word+" >/srv/db/word") }
 	read := func(name string) string { return p.run(t, "exec", name, "--", "cat", "/srv/db/word") }
-	require.Contains(t, p.run(t, "create", "db", "--data", "/srv/db"), "Only the data in /srv/db is backed up.")
+	created := p.do(t.Context(), "create", "db", "--data", "/srv/db")
+	require.Zero(t, created.code, created.err)
+	require.Contains(t, created.out, "Only the data in /srv/db is backed up.")
+	require.NotContains(t, created.err, "recovery-key export", "the key of a dev server is disposable")
 	write("first")
 	id := strings.TrimSpace(p.run(t, "backup", "db", "-o", "name"))
 	require.Contains(t, p.run(t, "backups", "db", "-o", "name"), id)
