@@ -278,6 +278,13 @@ linters:
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
+        gatewaycertificates:
+          list-mode: lax
+          files: ["**/internal/gateway/certificates/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "certificates depend only on the names of routes"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
         gatewayproxy:
           list-mode: lax
           files: ["**/internal/gateway/proxy/**", "!$test"]

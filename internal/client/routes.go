@@ -26,7 +26,7 @@ import (
 )
 
 // NoGateway explains why no route of an installation works.
-const NoGateway = "the installation runs no gateway: set --gateway-listen on the controller, or gateway.listen in the standalone configuration"
+const NoGateway = "the installation runs no gateway: run `sudo infra-apiserver standalone setup --https`, or set --gateway-listen on the controller"
 
 // noWorkspaceRoutes explains why no route of a kcp workspace works.
 const noWorkspaceRoutes = "kcp workspaces get no routes, because the gateway serves only the default workspace: " +

@@ -3,6 +3,7 @@ package gateway
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -54,6 +55,8 @@ type world struct {
 	clock   *testingclock.FakeClock
 	address string
 	port    int32
+	// https, if set, makes send use TLS.
+	https *tls.Config
 	// seen is the last request that reached the service, and logins counts the logins by ComputeContract.
 	seen    atomic.Pointer[http.Request]
 	logins  sync.Map
@@ -83,7 +86,7 @@ func startWith(t *testing.T, configure func(*Gateway), trusted ...string) *world
 		return client.Dial(ctx, client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: signer})
 	}, proxies, DefaultLimits())
 	require.NoError(t, err)
-	w.gateway.clock = w.clock
+	w.gateway.clock, w.gateway.holdTimeout = w.clock, time.Second
 	configure(w.gateway)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -210,6 +213,9 @@ func (w *world) editGuest(name string, edit func(*v1alpha1.ComputeContract)) (un
 func (w *world) send(request string, headers ...string) net.Conn {
 	conn, err := net.Dial("tcp", w.address)
 	require.NoError(w, err)
+	if w.https != nil {
+		conn = tls.Client(conn, w.https)
+	}
 	w.Cleanup(func() { _ = conn.Close() })
 	require.NoError(w, conn.SetDeadline(time.Now().Add(testwait.Timeout)))
 	method, target, _ := strings.Cut(request, " ")

@@ -1,6 +1,6 @@
 // Package gateway serves the routes of deployments. It finds a request's route by its Host header,
 // checks the token of a private route, and forwards the request over SSH to a port on the guest's
-// loopback interface. A proxy in front of the gateway terminates TLS.
+// loopback interface. Either a proxy in front of the gateway terminates TLS, or the gateway has [Public] listeners.
 //
 // The gateway only reads the API, except to request SSH certificates, so every replica can run one. It
 // serves the default workspace.
@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -54,6 +55,8 @@ type Config struct {
 	AllowPrivate bool
 	// Limits defaults to DefaultLimits.
 	Limits Limits
+	// Public, if set, makes the gateway serve HTTPS itself.
+	Public *Public
 }
 
 type loginFunc func(context.Context, *v1alpha1.ComputeContract) (*client.Client, error)
@@ -65,16 +68,21 @@ type Gateway struct {
 	runner    *framework.Runner[key]
 	trusted   proxy.Trusted
 	limits    Limits
+	public    *Public
 	login     loginFunc
 	clock     clock.PassiveClock
 	// Tests replace these durations.
-	loginTimeout, turnLength time.Duration
-	// logins owns the goroutines of the SSH connections.
+	loginTimeout, turnLength, holdTimeout time.Duration
+	// logins owns the goroutines of the SSH connections and of the probes.
 	logins sync.WaitGroup
 
 	mu      sync.Mutex
 	streams map[*stream]*list.Element // the values are the entries in the shares
 	guests  map[guestKey]*guest       // nil after the gateway has stopped
+	// services has an entry for each service that has answered, until an outage exceeds holdTimeout.
+	services map[serviceKey]*service
+	// lobby has the streams that are held. It is no real guest, but it competes with the guests for MaxRequests.
+	lobby *guest
 }
 
 // New returns a Gateway. It does not contact the server.
@@ -94,7 +102,9 @@ func New(c Config) (*Gateway, error) {
 		return nil, err
 	}
 	login := guestlogin.Login{Contracts: contracts, Dialer: pdsnet.NewDialer(c.AllowPrivate)}
-	return newGateway(deploymentSource, contractSource, login.Dial, trusted, cmp.Or(c.Limits, DefaultLimits()))
+	g, err := newGateway(deploymentSource, contractSource, login.Dial, trusted, cmp.Or(c.Limits, DefaultLimits()))
+	g.public = c.Public
+	return g, err
 }
 
 func newGateway(deploymentSource, contractSource versioned.Interface, login loginFunc, trusted proxy.Trusted, limits Limits) (*Gateway, error) {
@@ -109,8 +119,10 @@ func newGateway(deploymentSource, contractSource versioned.Interface, login logi
 		},
 		factories: []framework.InformerFactory{deployments, contracts}, runner: framework.NewRunner[key]("infra_gateway", 1, clock.RealClock{}),
 		trusted: trusted, login: login, clock: clock.RealClock{}, streams: map[*stream]*list.Element{}, guests: map[guestKey]*guest{},
-		limits: limits, loginTimeout: proxy.ConnectTimeout, turnLength: turnLength,
+		limits: limits, loginTimeout: proxy.ConnectTimeout, turnLength: turnLength, holdTimeout: holdTimeout,
+		services: map[serviceKey]*service{},
 	}
+	g.lobby = g.newGuest(context.Background(), &v1alpha1.ComputeContract{})
 	var errs []error
 	for _, informer := range g.routes.informers() {
 		errs = append(errs, informer.AddIndexers(cache.Indexers{indexName: namesOf}))
@@ -126,16 +138,18 @@ func (g *Gateway) Run(ctx context.Context, listener net.Listener) error {
 	ctx, stop := context.WithCancel(klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-gateway")))
 	defer stop()
 	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
-	server, served := proxy.NewServer(requests, g), make(chan error, 1)
+	server := proxy.NewServer(requests, g)
 	server.BufferMiB, server.StallTimeout = g.limits.BufferMiB, g.limits.StallTimeout
-	go func() {
-		defer stop()
-		err := server.Serve(listener)
-		if ctx.Err() != nil {
-			err = nil
-		}
-		served <- err
-	}()
+	var served errgroup.Group
+	for _, serve := range append(g.publicServers(ctx, server), func() error { return server.Serve(listener) }) {
+		served.Go(func() error {
+			defer stop()
+			if err := serve(); ctx.Err() == nil {
+				return err
+			}
+			return nil
+		})
+	}
 	loop := &framework.Loop[key]{Factories: g.factories, Reconcile: g.sweep}
 	for _, informer := range g.routes.informers() {
 		loop.Watches = append(loop.Watches, framework.OnChange(informer, func(_, _ any) { g.runner.Queue.Add(key{}) }))
@@ -152,13 +166,14 @@ func (g *Gateway) Run(ctx context.Context, listener net.Listener) error {
 	for _, guest := range g.guests {
 		guest.close()
 	}
+	g.lobby.close()
 	g.guests = nil
 	g.mu.Unlock()
 	g.logins.Wait()
-	return errors.Join(err, <-served)
+	return errors.Join(err, served.Wait())
 }
 
-// stream is a request that is queued or being forwarded.
+// stream is a request that is held, queued or being forwarded.
 type stream struct {
 	visit
 	route  *v1alpha1.Route
@@ -168,27 +183,43 @@ type stream struct {
 }
 
 // open admits a request and registers its stream. It holds the lock while it reads the caches, so the
-// sweep that follows a change finds every stream that was admitted before that change.
-func (g *Gateway) open(ctx context.Context, s *stream) *proxy.Error {
+// sweep that follows a change finds every stream that was admitted before that change. If open returns
+// an outage, the request must wait for its end, and be opened again.
+func (g *Gateway) open(ctx context.Context, s *stream) (*outage, *proxy.Error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.remove(s)
 	contract, route, refusal := g.routes.resolve(s.visit, g.clock.Now())
 	switch {
 	case refusal != nil:
-		return refusal
+		return nil, refusal
 	case g.guests == nil:
-		return errNotReady
+		return nil, errNotReady
 	}
+	s.route = route
+	down := g.outageOf(ctx, s.service(), contract)
+	switch {
+	case down != nil:
+		s.guest = g.lobby
+	case contract == nil:
+		return nil, errNoGuest
+	default:
+		s.guest = g.guestOf(ctx, contract)
+	}
+	if s.site = s.guest.site(s.host); !g.admit(s) {
+		return nil, errBusy
+	}
+	return down, nil
+}
+
+// guestOf returns the guest of a contract, and creates it if necessary. The caller holds the lock.
+func (g *Gateway) guestOf(ctx context.Context, contract *v1alpha1.ComputeContract) *guest {
 	k := keyOf(contract)
 	if g.guests[k] == nil {
 		g.guests[k] = g.newGuest(ctx, contract)
 		g.runner.Queue.Add(key{})
 	}
-	s.route, s.guest, s.site = route, g.guests[k], g.guests[k].site(s.host)
-	if !g.admit(s) {
-		return errBusy
-	}
-	return nil
+	return g.guests[k]
 }
 
 func (g *Gateway) release(s *stream) {
@@ -200,16 +231,20 @@ func (g *Gateway) release(s *stream) {
 // sweep closes each stream that would not be admitted now, and each connection to a guest that has lost
 // its routes. It reads only the caches, so an API outage closes nothing.
 func (g *Gateway) sweep(context.Context, key) (requeueAt time.Time, err error) {
+	if g.public != nil {
+		g.public.Certificates.SetHosts(g.routes.hosts())
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.clock.Now()
 	for s := range g.streams {
 		if contract, route, refusal := g.routes.resolve(s.visit, now); refusal != nil {
 			g.end(s, refusal)
-		} else if route.Port != s.route.Port || keyOf(contract) != s.guest.key {
+		} else if route.Port != s.route.Port || s.guest != g.lobby && (contract == nil || keyOf(contract) != s.guest.key) {
 			g.end(s, errNoGuest)
 		}
 	}
+	g.forgetUnrouted()
 	for k, guest := range g.guests {
 		for host, site := range guest.sites {
 			if contract := g.routes.guestFor(host); contract == nil || keyOf(contract) != k {
@@ -222,7 +257,7 @@ func (g *Gateway) sweep(context.Context, key) (requeueAt time.Time, err error) {
 			delete(g.guests, k)
 		}
 	}
-	if len(g.guests) > 0 {
+	if len(g.guests) > 0 || g.lobby.streams > 0 {
 		requeueAt = time.Now().Add(sweepInterval)
 	}
 	return requeueAt, nil

@@ -41,7 +41,7 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	}
 	var refusal *proxy.Error
 	switch dir := strings.ToLower(path.Clean(r.URL.Path)) + "/"; {
-	case r.URL.Path == askPath:
+	case r.URL.Path == askPath && r.TLS == nil:
 		if _, _, err := g.routes.find(hostname(r.URL.Query().Get("domain"))); err == errNotFound {
 			refusal = err
 		} else {
@@ -59,22 +59,44 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// forward sends a request to its guest, or returns the reason for refusing it.
+// forward sends a request to its guest, or returns the reason for refusing it. It holds the request during an outage.
 func (g *Gateway) forward(w http.ResponseWriter, r *http.Request, s *stream) *proxy.Error {
-	if refusal := g.open(r.Context(), s); refusal != nil {
-		return refusal
-	}
 	defer g.release(s)
+	d := &delivery{gateway: g, ctx: r.Context(), stream: s, deadline: time.Now().Add(g.holdTimeout)}
+	for {
+		down, refusal := g.open(r.Context(), s)
+		switch {
+		case refusal != nil:
+			return refusal
+		case down != nil:
+			refusal, d.repeat = d.await(down), true
+		default:
+			refusal = g.send(w, r, d)
+		}
+		if refusal != nil || !d.repeat {
+			return refusal
+		}
+	}
+}
+
+// send makes one attempt to deliver a request.
+func (g *Gateway) send(w http.ResponseWriter, r *http.Request, d *delivery) *proxy.Error {
+	s := d.stream
 	done, refusal := g.awaitTurn(r.Context(), s)
 	if refusal != nil {
 		return refusal
 	}
 	defer done()
+	if d.repeat = g.isDown(s.service()); d.repeat { // The outage began while the request was queued.
+		return nil
+	}
 	// Any other password belongs to the service. The zero time makes an expired link match too.
 	if _, password, _ := r.BasicAuth(); validLink(s.route, hashAll(password), time.Time{}) != nil {
 		r.Header.Del("Authorization")
 	}
-	s.site.proxy.ServeRoute(w, r, proxy.Route{Port: int(s.route.Port), Private: s.route.Access != v1alpha1.RoutePublic, AsLocalhost: s.route.AsLocalhost})
+	s.site.proxy.ServeRoute(w, r, proxy.Route{
+		Port: int(s.route.Port), Private: s.route.Access != v1alpha1.RoutePublic, AsLocalhost: s.route.AsLocalhost, Observer: d,
+	})
 	return nil
 }
 

@@ -87,7 +87,7 @@ func (r routes) find(host string) (*lifecycle.Deployment, *v1alpha1.Route, *prox
 }
 
 // resolve returns the guest and the route that may answer a visit. It checks the access first, so that a
-// stranger learns nothing about the guest.
+// stranger learns nothing about the guest. The guest is nil if none serves yet, but one is expected.
 func (r routes) resolve(v visit, now time.Time) (*v1alpha1.ComputeContract, *v1alpha1.Route, *proxy.Error) {
 	d, route, refusal := r.find(v.host)
 	switch {
@@ -99,7 +99,7 @@ func (r routes) resolve(v visit, now time.Time) (*v1alpha1.ComputeContract, *v1a
 	case validLink(route, v.hashes, now) == nil:
 		return nil, nil, errUnauthorized
 	}
-	if contract := r.serving(d, route.Contract); contract != nil {
+	if contract := d.Serving(route.Contract, r.named); contract != nil || d.Expected(route.Contract, r.named) {
 		return contract, route, nil
 	}
 	return nil, nil, errNoGuest
@@ -119,17 +119,20 @@ func validLink(route *v1alpha1.Route, hashes []string, now time.Time) *v1alpha1.
 // guestFor returns the guest that serves a host, or nil.
 func (r routes) guestFor(host string) *v1alpha1.ComputeContract {
 	if d, route, refusal := r.find(host); refusal == nil {
-		return r.serving(d, route.Contract)
+		return d.Serving(route.Contract, r.named)
 	}
 	return nil
 }
 
-// serving returns the running guest of a contract, or nil.
-func (r routes) serving(d *lifecycle.Deployment, contract string) *v1alpha1.ComputeContract {
-	return d.Serving(contract, func(name string) (found []*v1alpha1.ComputeContract) {
-		for _, o := range lookup(r.contracts, name) {
-			found = append(found, o.(*v1alpha1.ComputeContract))
-		}
-		return found
-	})
+// named returns the ComputeContracts that have a name.
+func (r routes) named(name string) (found []*v1alpha1.ComputeContract) {
+	for _, o := range lookup(r.contracts, name) {
+		found = append(found, o.(*v1alpha1.ComputeContract))
+	}
+	return found
+}
+
+// hosts returns the hosts of all routes. It can repeat a host.
+func (r routes) hosts() []string {
+	return append(r.infras.GetIndexer().ListIndexFuncValues(indexName), r.ephemeral.GetIndexer().ListIndexFuncValues(indexName)...)
 }

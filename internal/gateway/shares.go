@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,7 +29,7 @@ type site struct {
 // share is the one that needs the room. No share can therefore starve a smaller one.
 func (g *Gateway) makeRoom(forGuest *guest, forShare *list.List) bool {
 	busiest, largest := forGuest, forShare
-	for _, other := range g.guests {
+	for _, other := range append(slices.Collect(maps.Values(g.guests)), g.lobby) {
 		if other.streams > busiest.streams {
 			busiest, largest = other, list.New()
 		}
@@ -86,9 +88,7 @@ func (g *Gateway) awaitTurn(ctx context.Context, s *stream) (done func(), refusa
 	select {
 	case s.site.turns <- struct{}{}:
 	case <-ctx.Done():
-		refusal = proxy.ErrBadGateway
-		errors.As(context.Cause(ctx), &refusal)
-		return nil, refusal
+		return nil, causeOf(ctx)
 	}
 	yield := sync.OnceFunc(func() { <-s.site.turns })
 	timer := time.AfterFunc(g.turnLength, func() {
@@ -103,4 +103,11 @@ func (g *Gateway) awaitTurn(ctx context.Context, s *stream) (done func(), refusa
 		timer.Stop()
 		yield()
 	}, nil
+}
+
+// causeOf returns the error page for a canceled request.
+func causeOf(ctx context.Context) *proxy.Error {
+	refusal := proxy.ErrBadGateway
+	errors.As(context.Cause(ctx), &refusal)
+	return refusal
 }

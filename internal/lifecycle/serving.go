@@ -40,3 +40,15 @@ func (d *Deployment) guestOf(entry *v1alpha1.ContractRequest, named func(string)
 	}
 	return nil
 }
+
+// Expected reports whether a contract has or awaits a guest that is meant to run, as it does throughout a move.
+func (d *Deployment) Expected(contract string, named func(string) []*v1alpha1.ComputeContract) bool {
+	c, moves := d.guestOf(d.request(contract), named), inEffect(d.replacement(contract))
+	switch {
+	case c == nil:
+		return moves || inEffect(d.request(contract))
+	case c.Spec.DataRole == v1alpha1.DataFenced || compute.Departing(c):
+		return moves
+	}
+	return !compute.StoppedOrStopping(c)
+}

@@ -40,7 +40,7 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 		whole := Subject{Object: d.Arg(), Kind: d.Kind.Name, Name: d.Name}
 		losses := w.ofLosses(d, shadowed, now)
 		problems = append(problems, found(whole.firstMatch(deploymentRules, d.Status.Conditions, now), w.ofRoutes(d, whole))...)
-		problems = slices.Concat(problems, losses, ofShrunkenData(d, now))
+		problems = slices.Concat(problems, losses, ofShrunkenData(d, now), w.ofCertificates(d, whole, now))
 		for _, summary := range client.Summarize(d, shadowed, w.Contracts) {
 			g := guest{Subject{summary.Name, d.Kind.Name, d.Name, summary.Contract}, d, summary.Status, summary.Current, summary.Replacement, now, w.Offers}
 			if !slices.ContainsFunc(losses, g.isLostBy) {

@@ -34,6 +34,9 @@ const (
 	ReasonSlow       = "OperationOverdue"
 	ReasonHostTaken  = "HostTaken"
 	ReasonUnreadable = "Unreadable"
+
+	ReasonCertificateMissing  = "CertificateMissing"
+	ReasonCertificateExpiring = "CertificateExpiring"
 )
 
 // These limits are in bytes.
@@ -48,7 +51,7 @@ type Problem struct {
 	Message string `json:"message"`
 	// Since is zero if the start is unknown.
 	Since time.Time `json:"since,omitzero"`
-	// Deadline is when the guest ends, or its disk or backup is deleted. It can be zero.
+	// Deadline is when the guest ends, its disk or backup is deleted, or a certificate expires. It can be zero.
 	Deadline time.Time `json:"deadline,omitzero"`
 	// Remedy says what to do. It introduces Command, if there is one.
 	Remedy string `json:"remedy"`

@@ -169,6 +169,7 @@ func withCondition(on carrier, condition, reason string) *Workspace {
 
 func TestEveryReasonIsAProblemOrHarmless(t *testing.T) {
 	judged := append(strings.Fields(collectionReasons), slices.Collect(maps.Keys(lossCauses))...)
+	judged = append(slices.AppendSeq(judged, maps.Keys(certificateRemedies)), v1alpha1.ReasonCertificateFailed)
 	for _, v := range verdicts {
 		for reason := range strings.FieldsSeq(v.problems) {
 			if got := List(withCondition(v.on, v.condition, reason), now); assert.Len(t, got, 1, "%s %s", v.condition, reason) {

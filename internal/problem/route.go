@@ -1,9 +1,12 @@
 package problem
 
 import (
+	"cmp"
 	"fmt"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // ofRoutes returns a problem for the first route whose host another deployment has taken, or nil.
@@ -18,4 +21,40 @@ func (w *Workspace) ofRoutes(d *client.Deployment, s Subject) *Problem {
 		}
 	}
 	return nil
+}
+
+// certificateRemedies has the remedy for each reason of a CertificateFailure.
+var certificateRemedies = map[string]string{
+	v1alpha1.ReasonDNSRecordMissing:      "Point the name's DNS record to the installation's machine" + retried,
+	v1alpha1.ReasonValidationUnreachable: "Check that the name's A and AAAA records point to the installation's machine, and open its ports 80 and 443" + retried,
+	v1alpha1.ReasonWrongServer:           "Another server answers at that name. Point its A and AAAA records to the installation's machine" + retried,
+	v1alpha1.ReasonAuthorityLimit:        "Wait until the authority's limit ends, or use another name" + retried,
+	v1alpha1.ReasonListenFailed:          "Remove the cause, and restart the installation's service",
+}
+
+const retried = ". The gateway tries again by itself"
+
+// OfCertificate returns the problem of a host whose certificate is missing or about to expire. It has no subject.
+func OfCertificate(host string, f *v1alpha1.CertificateFailure, now time.Time) *Problem {
+	p := &Problem{
+		Reason: ReasonCertificateMissing, Severity: Critical, Message: fmt.Sprintf("%s has no valid certificate: %s", host, f.Message),
+		Remedy: cmp.Or(certificateRemedies[f.Reason], "Remove the cause"+retried),
+	}
+	if f.ExpiresAt != nil && now.Before(f.ExpiresAt.Time) {
+		p.Reason, p.Severity, p.Deadline = ReasonCertificateExpiring, Warning, f.ExpiresAt.Time
+		p.Message = fmt.Sprintf("the certificate of %s expires soon: %s", host, f.Message)
+	}
+	return p
+}
+
+// ofCertificates returns a problem for each failure of a deployment's routes.
+func (w *Workspace) ofCertificates(d *client.Deployment, s Subject, now time.Time) (problems []Problem) {
+	for _, r := range d.Spec.Routes {
+		if failure := client.CertificateFailure(w.Repos, r.Host); failure != nil {
+			p := OfCertificate(r.Host, failure, now)
+			p.Subject = s
+			problems = append(problems, *p)
+		}
+	}
+	return problems
 }

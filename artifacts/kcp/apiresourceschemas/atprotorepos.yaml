@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-53ce1e4c.atprotorepos.socialweb.computer
+  name: v1alpha1-312d95e9.atprotorepos.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -224,6 +224,45 @@ spec:
             handle:
               description: handle of the account, according to its DID document.
               type: string
+            https:
+              description: https is present if the installation's gateway obtains
+                its own certificates.
+              properties:
+                failures:
+                  description: failures lists at most 64 hosts of routes whose certificate
+                    is missing or about to expire.
+                  items:
+                    description: CertificateFailure explains why a host has no current
+                      certificate.
+                    properties:
+                      expiresAt:
+                        description: expiresAt is when the host's certificate expires.
+                          It is absent if the host has none.
+                        format: date-time
+                        type: string
+                      host:
+                        description: host is the host of a route, or "*" for all routes.
+                        type: string
+                      lastAttemptTime:
+                        description: lastAttemptTime is when a request to the certificate
+                          authority last failed.
+                        format: date-time
+                        type: string
+                      message:
+                        description: message describes the cause. It can quote the
+                          certificate authority.
+                        type: string
+                      reason:
+                        description: reason is DNSRecordMissing, ValidationUnreachable,
+                          WrongServer, AuthorityLimit, ListenFailed or CertificateFailed.
+                        type: string
+                    required:
+                    - host
+                    - reason
+                    type: object
+                  type: array
+                  x-kubernetes-list-type: atomic
+              type: object
             ingestedRev:
               description: ingestedRev is the revision up to which the repository's
                 records are served.

@@ -6,6 +6,9 @@ import (
 	"strconv"
 )
 
+// ErrorHeader marks an error page, so that a client can tell it from the response of a service or of another server.
+const ErrorHeader = "X-Infra-Error"
+
 // Error is an error page. Anyone can read its message, so the message names no host or account.
 type Error struct {
 	Status  int
@@ -32,6 +35,7 @@ func (e *Error) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Type", "text/plain; charset=utf-8")
 	h.Set("Content-Length", strconv.Itoa(len(text)))
 	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set(ErrorHeader, "true")
 	h.Set("Cache-Control", "no-store")
 	h.Set("Referrer-Policy", "no-referrer")
 	if e.Status == http.StatusServiceUnavailable {

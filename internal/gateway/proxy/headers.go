@@ -40,15 +40,15 @@ func ParseTrusted(values []string) (Trusted, error) {
 	return trusted, nil
 }
 
-// sent reports whether a trusted proxy sent the request.
+// sent reports whether a trusted proxy sent the request. A TLS listener faces the internet, so it trusts no peer.
 func (t Trusted) sent(r *http.Request) bool {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
-	return err == nil && slices.ContainsFunc(t, func(p netip.Prefix) bool { return p.Contains(peer.Addr().Unmap().WithZone("")) })
+	return err == nil && r.TLS == nil && slices.ContainsFunc(t, func(p netip.Prefix) bool { return p.Contains(peer.Addr().Unmap().WithZone("")) })
 }
 
-// HTTPS reports whether a trusted proxy received the request over HTTPS.
+// HTTPS reports whether the server or a trusted proxy received the request over HTTPS.
 func (t Trusted) HTTPS(r *http.Request) bool {
-	return t.sent(r) && r.Header.Get("X-Forwarded-Proto") == "https"
+	return r.TLS != nil || t.sent(r) && r.Header.Get("X-Forwarded-Proto") == "https"
 }
 
 // origin returns the origin at which the visitor sent a request.

@@ -67,10 +67,14 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 	defer cancel(nil)
 	r = r.WithContext(ctx)
 	controller := http.NewResponseController(w)
-	body := &upload{timeout: p.StallTimeout, cancel: cancel}
+	body, repeats := &upload{timeout: p.StallTimeout, cancel: cancel}, false
 	if r.ContentLength != 0 {
 		body.begin(r, controller)
-		defer body.end(controller)
+		defer func() {
+			if !repeats {
+				body.end(controller)
+			}
+		}()
 	}
 	// A canceled context does not interrupt a read from the visitor or a write to the visitor, but
 	// a deadline does. The write deadline leaves time for an error page.
@@ -95,12 +99,16 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 			pr.Out.URL.RawPath = invalidInPath.ReplaceAllStringFunc(pr.In.URL.RawPath, url.PathEscape)
 			pr.Out.Trailer = pr.In.Trailer // the values arrive after ReverseProxy has copied the map
 			removeCredentials(pr.Out.Header)
+			forbidReplay(pr.Out.Header)
 			p.trusted.setForwarded(pr)
 			if route.AsLocalhost {
 				route.presentAsLocalhost(pr, p.trusted.origin(r))
 			}
 		},
 		ModifyResponse: func(response *http.Response) error {
+			if route.Observer != nil {
+				route.Observer.Answered()
+			}
 			filterCookies(response.Header)
 			if route.Private {
 				forbidSharedCaching(response.Header)
@@ -115,8 +123,14 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			page := ErrBadGateway
-			errors.As(errors.Join(context.Cause(r.Context()), err), &page)
-			page.ServeHTTP(w, r)
+			explained := errors.As(errors.Join(context.Cause(ctx), err), &page)
+			if silence, ok := errors.AsType[*unansweredError](err); ok && !explained && ctx.Err() == nil && route.Observer != nil {
+				harmless := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.ContentLength == 0
+				repeats = route.Observer.Unanswered(harmless || !silence.sent, silence.sent)
+			}
+			if !repeats {
+				page.ServeHTTP(w, r)
+			}
 		},
 	}).ServeHTTP(w, r)
 }

@@ -15,6 +15,17 @@ type Route struct {
 	Private bool
 	// AsLocalhost presents the request as a port forward to localhost would.
 	AsLocalhost bool
+	// Observer, if set, learns whether the service answers.
+	Observer Observer
+}
+
+// Observer learns the result of one request.
+type Observer interface {
+	// Answered is called when the headers of a response have arrived.
+	Answered()
+	// Unanswered is called if no byte of a response has arrived. The request is repeatable if it was never
+	// sent, or has no side effects. To repeat it, return true. The proxy then writes no error page.
+	Unanswered(repeatable, sent bool) bool
 }
 
 func (r Route) localhost() string { return "localhost:" + strconv.Itoa(r.Port) }

@@ -3,6 +3,7 @@ package proxy
 import (
 	"container/list"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -20,6 +21,8 @@ const (
 
 	// blockedAfter is the time after which a write counts as blocked.
 	blockedAfter = 25 * time.Millisecond
+	// defaultMaxWaiting is the default of Server.MaxWaiting.
+	defaultMaxWaiting = 4096
 )
 
 // Server is an HTTP server that bounds the memory that slow visitors hold. Set its fields before you call Serve.
@@ -30,27 +33,60 @@ type Server struct {
 	BufferMiB int
 	// StallTimeout is the time after which the server resets a blocked connection.
 	StallTimeout time.Duration
+	// MaxWaiting limits the connections that are idle, or still send their handshake or their headers. Beyond the
+	// limit, the server closes the one that has waited longest.
+	MaxWaiting int
 
 	mu      sync.Mutex
 	blocked list.List // of visitorConn, the longest blocked first
+	waiting list.List // of visitorConn, the longest waiting first
+	entries map[net.Conn]*list.Element
 }
 
 // NewServer returns a server with the limits for a handler that calls [Proxy.Serve]. Canceling ctx
 // ends all requests, including WebSockets, which [http.Server.Close] leaves open.
 func NewServer(ctx context.Context, handler http.Handler) *Server {
-	return &Server{BufferMiB: DefaultBufferMiB, StallTimeout: DefaultStallTimeout, Server: &http.Server{
-		Handler: handler, BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: discard,
+	s := &Server{BufferMiB: DefaultBufferMiB, StallTimeout: DefaultStallTimeout, MaxWaiting: defaultMaxWaiting, entries: map[net.Conn]*list.Element{}}
+	s.Server = &http.Server{
+		ConnState: s.track,
+		Handler:   handler, BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: discard,
 		// net/http allows 4 KiB more than MaxHeaderBytes.
 		MaxHeaderBytes: MaxHeaderBytes - 4<<10,
-		// This limits the headers, and the body of a refused request. The Proxy lifts it for an upload.
+		// This limits the TLS handshake, the headers, and the body of a refused request. The Proxy lifts it for an upload.
 		ReadTimeout: ConnectTimeout,
 		// A proxy in front must close its idle connections first. Caddy does so after two minutes.
 		IdleTimeout: 2 * idleTimeout,
-	}}
+	}
+	return s
 }
 
 // Serve is like [http.Server.Serve].
 func (s *Server) Serve(l net.Listener) error { return s.Server.Serve(visitorListener{l, s}) }
+
+// ServeSecure is like Serve for HTTPS. The configuration must not offer HTTP/2, whose flow control would hide a slow
+// visitor from the budget.
+func (s *Server) ServeSecure(l net.Listener, config *tls.Config) error {
+	return s.Server.Serve(tls.NewListener(visitorListener{l, s}, config))
+}
+
+// track enforces MaxWaiting.
+func (s *Server) track(conn net.Conn, state http.ConnState) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn() // Closing a TLS connection can block.
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if entry := s.entries[conn]; entry != nil {
+		s.waiting.Remove(entry)
+		delete(s.entries, conn)
+	}
+	if state == http.StateNew || state == http.StateIdle {
+		s.entries[conn] = s.waiting.PushBack(conn)
+	}
+	if s.waiting.Len() > s.MaxWaiting {
+		_ = s.waiting.Remove(s.waiting.Front()).(net.Conn).Close() // its last state removes the entry
+	}
+}
 
 // charge charges a blocked write to the budget until the write is done.
 func (s *Server) charge(c visitorConn, done <-chan struct{}) {

@@ -71,18 +71,37 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// explain returns the error page for a failed request, or else err. The errors of net/http have no types.
+// explain returns the error page for a failed request, or else an [*unansweredError]. The errors of net/http have no types.
 func explain(err error, r *http.Request, conn *guestConn) error {
 	mediaType, _, _ := strings.Cut(r.Header.Get("Content-Type"), "+")
 	switch {
 	case conn == nil:
-		return err
+		return &unansweredError{error: err}
 	case conn.received.Load() >= MaxHeaderBytes:
 		return errLargeHeaders
 	case conn.received.Load() > 0 || mediaType == "application/grpc":
 		return errProtocol
 	}
-	return err
+	return &unansweredError{error: err, sent: true}
+}
+
+// unansweredError means that no byte of a response has arrived. If sent is false, the request never had a connection.
+type unansweredError struct {
+	error
+	sent bool
+}
+
+func (e *unansweredError) Unwrap() error { return e.error }
+
+// forbidReplay keeps net/http from repeating a POST that has an idempotency key, which the service may ignore.
+// net/http recognizes only the canonical spelling of these headers.
+func forbidReplay(h http.Header) {
+	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
+		if values, found := h[name]; found {
+			h[strings.ToLower(name)] = values
+			delete(h, name)
+		}
+	}
 }
 
 // guestConn counts the bytes of the current response.

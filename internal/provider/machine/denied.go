@@ -29,6 +29,8 @@ type Denied struct {
 	Public     netip.Addr   `json:"public,omitzero"`
 	// SharedPorts is an exception: the inclusive range of TCP ports at Advertised that lead to the guests of any host.
 	SharedPorts [2]int `json:"sharedPorts,omitzero"`
+	// GatewayPorts is another exception: the TCP ports of the host at which its own gateway faces the internet.
+	GatewayPorts []uint16 `json:"gatewayPorts,omitempty"`
 }
 
 // leadsToHost reports whether an address belongs to the host's router or relay.

@@ -18,7 +18,7 @@ import (
 
 // OpenNetwork opens the listeners for the machine's ports, and returns the machine's network.
 func (m *Spec) OpenNetwork(ctx context.Context, c *Config) (*network.Network, error) {
-	p := &policy{reach: m.Reach, blocked: c.Limits.BlockedPorts, own: ofThisHost}
+	p := &policy{reach: m.Reach, blocked: c.Limits.BlockedPorts, own: ofThisHost, local: localAddress}
 	if c.Denied != "" {
 		denied, err := openDenied(c.Denied)
 		if err != nil {
@@ -68,14 +68,16 @@ type policy struct {
 	denied func() *Denied
 	// own reports whether an address belongs to the host.
 	own func(netip.Addr) bool
+	// local returns an address of the host other than loopback, or the zero value.
+	local func() netip.Addr
 	// published is a directory that has one file for each host port that is forwarded to a guest.
 	// It may be nil.
 	published *os.Root
 	host      netip.Addr
 }
 
-// route implements network.Config.Route. A machine can connect to the published ports of guests, to the
-// networks in Reach, and to public addresses that do not lead to the host. Denied networks take precedence.
+// route implements network.Config.Route. A machine can connect to the published ports of guests, to the host's
+// gateway, to the networks in Reach, and to public addresses that do not lead to the host. Denied networks take precedence.
 func (p *policy) route(protocol string, to netip.AddrPort) (netip.AddrPort, bool) {
 	a, denied := to.Addr(), &Denied{}
 	if p.denied != nil {
@@ -88,11 +90,17 @@ func (p *policy) route(protocol string, to netip.AddrPort) (netip.AddrPort, bool
 	if target, ok := p.toGuest(to); ok && protocol == "tcp" {
 		return target, true
 	}
-	switch {
+	switch toGateway := protocol == "tcp" && slices.Contains(denied.GatewayPorts, to.Port()); {
 	case guest.Network.Prefix.Contains(a):
 		return to, false
 	case slices.ContainsFunc(p.reach, contains):
 		return to, true
+	case toGateway && p.own(a):
+		return to, !a.IsLoopback()
+	case toGateway && slices.Contains(denied.Advertised, a):
+		// From the inside, a router may answer at that port itself. A service can trust loopback, so the target is another address.
+		local := p.local()
+		return netip.AddrPortFrom(local, to.Port()), local.IsValid()
 	case denied.leadsToHost(a) && (protocol != "tcp" || !p.leadsToGuest(denied, to)):
 		return to, false
 	}
@@ -142,6 +150,17 @@ func ofThisHost(a netip.Addr) bool {
 		p, err := netip.ParsePrefix(o.String())
 		return err == nil && p.Addr().Unmap() == a
 	})
+}
+
+// localAddress returns the first IPv4 address of the host other than loopback, or the zero value.
+func localAddress() netip.Addr {
+	own, _ := net.InterfaceAddrs() // there is none then
+	for _, o := range own {
+		if p, err := netip.ParsePrefix(o.String()); err == nil && p.Addr().Is4() && p.Addr().IsGlobalUnicast() {
+			return p.Addr()
+		}
+	}
+	return netip.Addr{}
 }
 
 // Listen opens the machine's ports on the host, and maps each listener to its port in the machine.

@@ -83,3 +83,24 @@ func TestSharedPortsOfARelay(t *testing.T) {
 		}
 	}
 }
+
+func TestGuestsReachOnlyTheGatewayOfTheirHost(t *testing.T) {
+	denied := &Denied{Advertised: []netip.Addr{netip.MustParseAddr("6.6.6.6")}, GatewayPorts: []uint16{443, 80}}
+	p := &policy{
+		denied: func() *Denied { return denied },
+		own:    func(a netip.Addr) bool { return a.String() == "5.5.5.5" || a.IsLoopback() },
+		local:  func() netip.Addr { return netip.MustParseAddr("5.5.5.5") },
+	}
+	for to, want := range map[string]string{
+		"5.5.5.5:443": "5.5.5.5:443", "5.5.5.5:80": "5.5.5.5:80", "6.6.6.6:443": "5.5.5.5:443",
+		"5.5.5.5:22": "", "6.6.6.6:8443": "", "127.0.0.1:443": "", "10.0.0.1:443": "",
+	} {
+		got := ""
+		if target, ok := p.route("tcp", netip.MustParseAddrPort(to)); ok {
+			got = target.String()
+		}
+		if _, udp := p.route("udp", netip.MustParseAddrPort(to)); got != want || udp {
+			t.Errorf("%s: TCP leads to %q, want %q; UDP is allowed: %t", to, got, want, udp)
+		}
+	}
+}

@@ -29,6 +29,8 @@ type Config struct {
 	Advertised string
 	// SharedPorts is the inclusive range of TCP ports at Advertised that lead to the guests of any host. It is optional.
 	SharedPorts [2]int
+	// GatewayPorts lists the TCP ports at which this host's gateway faces the internet. Guests may connect to them.
+	GatewayPorts []uint16
 	// PublicAddress is an optional function that returns the host's address on the internet. Guests
 	// cannot connect to that address. The function returns the zero value while the address is
 	// unknown, and it must not block.

@@ -55,7 +55,7 @@ func newDenyList(dir string, c *Config) *denyList {
 	if address, err := netip.ParseAddr(l.advertised); err == nil {
 		l.denied.Advertised, l.advertised = []netip.Addr{address.Unmap()}, ""
 	}
-	l.denied.Networks, l.denied.SharedPorts = c.Deny, c.SharedPorts
+	l.denied.Networks, l.denied.SharedPorts, l.denied.GatewayPorts = c.Deny, c.SharedPorts, c.GatewayPorts
 	return l
 }
 

@@ -148,6 +148,8 @@ type AtprotoRepoStatus struct {
 	SwapMatchesLexicon bool
 	// notified lists at most 64 problems of the workspace whose end the notifier has yet to report.
 	Notified []NotifiedProblem
+	// https is present if the installation's gateway obtains its own certificates.
+	HTTPS *HTTPSStatus
 }
 
 // NotifiedProblem identifies a problem that a notification has reported.
@@ -164,4 +166,25 @@ type NotifiedProblem struct {
 	Reason string
 	// lostAward identifies the guest, if the problem is a loss.
 	LostAward string
+}
+
+// HTTPSStatus describes the certificates of a gateway.
+type HTTPSStatus struct {
+	// failures lists at most 64 hosts of routes whose certificate is missing or about to expire.
+	Failures []CertificateFailure
+}
+
+// CertificateFailure explains why a host has no current certificate.
+type CertificateFailure struct {
+	// host is the host of a route, or "*" for all routes.
+	Host string
+	// reason is DNSRecordMissing, ValidationUnreachable, WrongServer, AuthorityLimit, ListenFailed
+	// or CertificateFailed.
+	Reason string
+	// message describes the cause. It can quote the certificate authority.
+	Message string
+	// lastAttemptTime is when a request to the certificate authority last failed.
+	LastAttemptTime *metav1.Time
+	// expiresAt is when the host's certificate expires. It is absent if the host has none.
+	ExpiresAt *metav1.Time
 }

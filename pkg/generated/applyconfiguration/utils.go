@@ -34,6 +34,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.BackupLocationApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("BackupRequestResult"):
 		return &socialwebv1alpha1.BackupRequestResultApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("CertificateFailure"):
+		return &socialwebv1alpha1.CertificateFailureApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("Check"):
 		return &socialwebv1alpha1.CheckApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("CollectionChild"):
@@ -106,6 +108,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.HTTPGetCheckApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("HTTPHeader"):
 		return &socialwebv1alpha1.HTTPHeaderApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("HTTPSStatus"):
+		return &socialwebv1alpha1.HTTPSStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("Infra"):
 		return &socialwebv1alpha1.InfraApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("InfraCollection"):

@@ -119,6 +119,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.Backup{}.OpenAPIModelName():                       schema_pkg_apis_socialweb_v1alpha1_Backup(ref),
 		socialwebv1alpha1.BackupLocation{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_BackupLocation(ref),
 		socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref),
+		socialwebv1alpha1.CertificateFailure{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_CertificateFailure(ref),
 		socialwebv1alpha1.Check{}.OpenAPIModelName():                        schema_pkg_apis_socialweb_v1alpha1_Check(ref),
 		socialwebv1alpha1.CollectionChild{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref),
 		socialwebv1alpha1.ComputeContract{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref),
@@ -158,6 +159,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.GuestStatus{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_GuestStatus(ref),
 		socialwebv1alpha1.HTTPGetCheck{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_HTTPGetCheck(ref),
 		socialwebv1alpha1.HTTPHeader{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_HTTPHeader(ref),
+		socialwebv1alpha1.HTTPSStatus{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_HTTPSStatus(ref),
 		socialwebv1alpha1.Infra{}.OpenAPIModelName():                        schema_pkg_apis_socialweb_v1alpha1_Infra(ref),
 		socialwebv1alpha1.InfraCollection{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_InfraCollection(ref),
 		socialwebv1alpha1.InfraCollectionList{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_InfraCollectionList(ref),
@@ -5087,11 +5089,17 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 							},
 						},
 					},
+					"https": {
+						SchemaProps: spec.SchemaProps{
+							Description: "https is present if the installation's gateway obtains its own certificates.",
+							Ref:         ref(socialwebv1alpha1.HTTPSStatus{}.OpenAPIModelName()),
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName(), socialwebv1alpha1.NotifiedProblem{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName(), socialwebv1alpha1.HTTPSStatus{}.OpenAPIModelName(), socialwebv1alpha1.NotifiedProblem{}.OpenAPIModelName()},
 	}
 }
 
@@ -5380,6 +5388,57 @@ func schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref common.Reference
 				Required: []string{"token"},
 			},
 		},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_CertificateFailure(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "CertificateFailure explains why a host has no current certificate.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"host": {
+						SchemaProps: spec.SchemaProps{
+							Description: "host is the host of a route, or \"*\" for all routes.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"reason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reason is DNSRecordMissing, ValidationUnreachable, WrongServer, AuthorityLimit, ListenFailed or CertificateFailed.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"message": {
+						SchemaProps: spec.SchemaProps{
+							Description: "message describes the cause. It can quote the certificate authority.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"lastAttemptTime": {
+						SchemaProps: spec.SchemaProps{
+							Description: "lastAttemptTime is when a request to the certificate authority last failed.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"expiresAt": {
+						SchemaProps: spec.SchemaProps{
+							Description: "expiresAt is when the host's certificate expires. It is absent if the host has none.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+				},
+				Required: []string{"host", "reason"},
+			},
+		},
+		Dependencies: []string{
+			v1.Time{}.OpenAPIModelName()},
 	}
 }
 
@@ -8560,6 +8619,39 @@ func schema_pkg_apis_socialweb_v1alpha1_HTTPHeader(ref common.ReferenceCallback)
 				Required: []string{"name", "value"},
 			},
 		},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_HTTPSStatus(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "HTTPSStatus describes the certificates of a gateway.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"failures": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "failures lists at most 64 hosts of routes whose certificate is missing or about to expire.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.CertificateFailure{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+				},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.CertificateFailure{}.OpenAPIModelName()},
 	}
 }
 

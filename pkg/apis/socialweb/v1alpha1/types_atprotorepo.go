@@ -190,6 +190,9 @@ type AtprotoRepoStatus struct {
 	// +optional
 	// +listType=atomic
 	Notified []NotifiedProblem `json:"notified,omitempty"`
+	// https is present if the installation's gateway obtains its own certificates.
+	// +optional
+	HTTPS *HTTPSStatus `json:"https,omitempty"`
 }
 
 // NotifiedProblem identifies a problem that a notification has reported.
@@ -213,3 +216,47 @@ type NotifiedProblem struct {
 	// +optional
 	LostAward string `json:"lostAward,omitempty"`
 }
+
+// HTTPSStatus describes the certificates of a gateway.
+type HTTPSStatus struct {
+	// failures lists at most 64 hosts of routes whose certificate is missing or about to expire.
+	// +optional
+	// +listType=atomic
+	Failures []CertificateFailure `json:"failures,omitempty"`
+}
+
+// CertificateFailure explains why a host has no current certificate.
+type CertificateFailure struct {
+	// host is the host of a route, or "*" for all routes.
+	// +required
+	Host string `json:"host"`
+	// reason is DNSRecordMissing, ValidationUnreachable, WrongServer, AuthorityLimit, ListenFailed
+	// or CertificateFailed.
+	// +required
+	Reason string `json:"reason"`
+	// message describes the cause. It can quote the certificate authority.
+	// +optional
+	Message string `json:"message,omitempty"`
+	// lastAttemptTime is when a request to the certificate authority last failed.
+	// +optional
+	LastAttemptTime *metav1.Time `json:"lastAttemptTime,omitempty"`
+	// expiresAt is when the host's certificate expires. It is absent if the host has none.
+	// +optional
+	ExpiresAt *metav1.Time `json:"expiresAt,omitempty"`
+}
+
+// These are the reasons of a CertificateFailure.
+const (
+	// ReasonDNSRecordMissing means that the host has no address.
+	ReasonDNSRecordMissing = "DNSRecordMissing"
+	// ReasonValidationUnreachable means that the certificate authority cannot connect to the host's address.
+	ReasonValidationUnreachable = "ValidationUnreachable"
+	// ReasonWrongServer means that another server answers at the host's address.
+	ReasonWrongServer = "WrongServer"
+	// ReasonAuthorityLimit means that a rate limit of the certificate authority is exceeded.
+	ReasonAuthorityLimit = "AuthorityLimit"
+	// ReasonListenFailed means that the gateway could not open its ports.
+	ReasonListenFailed = "ListenFailed"
+	// ReasonCertificateFailed stands for any other cause.
+	ReasonCertificateFailed = "CertificateFailed"
+)

@@ -66,6 +66,11 @@ func (in BackupSource) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in CertificateFailure) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CertificateFailure"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in Check) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Check"
 }
@@ -258,6 +263,11 @@ func (in HTTPGetCheck) OpenAPIModelName() string {
 // OpenAPIModelName returns the OpenAPI model name for this type.
 func (in HTTPHeader) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPHeader"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in HTTPSStatus) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPSStatus"
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.

@@ -44,6 +44,9 @@ func ValidateAtprotoRepoUpdate(repo, old *socialweb.AtprotoRepo) field.ErrorList
 // MaxNotified limits status.notified of an AtprotoRepo.
 const MaxNotified = 64
 
+// MaxCertificateFailures limits status.https.failures of an AtprotoRepo.
+const MaxCertificateFailures = 64
+
 // ValidateAtprotoRepoStatusUpdate checks a write of an AtprotoRepo's status.
 func ValidateAtprotoRepoStatusUpdate(repo, old *socialweb.AtprotoRepo) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&repo.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
@@ -66,6 +69,9 @@ func ValidateAtprotoRepoStatusUpdate(repo, old *socialweb.AtprotoRepo) field.Err
 	}
 	if len(s.Notified) > MaxNotified {
 		errs = append(errs, field.TooMany(path.Child("notified"), len(s.Notified), MaxNotified))
+	}
+	if s.HTTPS != nil && len(s.HTTPS.Failures) > MaxCertificateFailures {
+		errs = append(errs, field.TooMany(path.Child("https", "failures"), len(s.HTTPS.Failures), MaxCertificateFailures))
 	}
 	return append(errs, validateConditions(s.Conditions, path.Child("conditions"))...)
 }

@@ -106,6 +106,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: handle
       type:
         scalar: string
+    - name: https
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPSStatus
     - name: ingestedRev
       type:
         scalar: string
@@ -231,6 +234,26 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
     - name: token
+      type:
+        scalar: string
+      default: ""
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CertificateFailure
+  map:
+    fields:
+    - name: expiresAt
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: host
+      type:
+        scalar: string
+      default: ""
+    - name: lastAttemptTime
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: message
+      type:
+        scalar: string
+    - name: reason
       type:
         scalar: string
       default: ""
@@ -1373,6 +1396,15 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.HTTPSStatus
+  map:
+    fields:
+    - name: failures
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CertificateFailure
+          elementRelationship: atomic
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Infra
   map:
     fields:

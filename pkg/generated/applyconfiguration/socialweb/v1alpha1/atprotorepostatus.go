@@ -42,6 +42,8 @@ type AtprotoRepoStatusApplyConfiguration struct {
 	SwapMatchesLexicon *bool `json:"swapMatchesLexicon,omitempty"`
 	// notified lists at most 64 problems of the workspace whose end the notifier has yet to report.
 	Notified []NotifiedProblemApplyConfiguration `json:"notified,omitempty"`
+	// https is present if the installation's gateway obtains its own certificates.
+	HTTPS *HTTPSStatusApplyConfiguration `json:"https,omitempty"`
 }
 
 // AtprotoRepoStatusApplyConfiguration constructs a declarative configuration of the AtprotoRepoStatus type for use with
@@ -161,5 +163,13 @@ func (b *AtprotoRepoStatusApplyConfiguration) WithNotified(values ...*NotifiedPr
 		}
 		b.Notified = append(b.Notified, *values[i])
 	}
+	return b
+}
+
+// WithHTTPS sets the HTTPS field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the HTTPS field is set to the value of the last call.
+func (b *AtprotoRepoStatusApplyConfiguration) WithHTTPS(value *HTTPSStatusApplyConfiguration) *AtprotoRepoStatusApplyConfiguration {
+	b.HTTPS = value
 	return b
 }

@@ -1,0 +1,66 @@
+package gateway
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/util/cert"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// oneCertificate serves every name with a self-signed certificate, and records the hosts.
+type oneCertificate struct {
+	certificate tls.Certificate
+	hosts       atomic.Value
+}
+
+func (c *oneCertificate) SetHosts(hosts []string) { c.hosts.Store(hosts) }
+
+func (c *oneCertificate) TLSConfig() *tls.Config {
+	return &tls.Config{Certificates: []tls.Certificate{c.certificate}}
+}
+
+func (*oneCertificate) ServeChallenge(_ http.ResponseWriter, r *http.Request) bool {
+	return r.URL.Path == "/.well-known/acme-challenge/token"
+}
+
+func TestPublicListeners(t *testing.T) {
+	chain, key, err := cert.GenerateSelfSignedCertKey(host, nil, nil)
+	require.NoError(t, err)
+	certificates := &oneCertificate{}
+	certificates.certificate, err = tls.X509KeyPair(chain, key)
+	require.NoError(t, err)
+	roots, err := cert.NewPoolFromBytes(chain)
+	require.NoError(t, err)
+	public := &Public{Certificates: certificates}
+	for _, listener := range []*net.Listener{&public.Secure, &public.Plain} {
+		*listener, err = net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+	}
+	w := startWith(t, func(g *Gateway) { g.public = public }, Loopback()...)
+
+	w.address = public.Plain.Addr().String()
+	require.Equal(t, "https://"+host+"/a%2Fb?c=d", w.get(http.StatusPermanentRedirect, "POST "+host+":80/a%2Fb?c=d").header.Get("Location"))
+	w.get(http.StatusOK, "GET "+host+"/.well-known/acme-challenge/token")
+	w.get(http.StatusNotFound, "GET other.example.net/")
+	require.Nil(t, w.seen.Load())
+
+	w.address, w.https = public.Secure.Addr().String(), &tls.Config{RootCAs: roots, ServerName: host}
+	w.get(http.StatusOK, "GET "+host+"/", header, "X-Forwarded-For: 6.6.6.6", "X-Forwarded-Proto: http", "X-Forwarded-Host: forged")
+	seen := w.seen.Load().Header
+	require.Equal(t, []string{"127.0.0.1", "https", host}, []string{seen.Get("X-Forwarded-For"), seen.Get("X-Forwarded-Proto"), seen.Get("X-Forwarded-Host")})
+	w.get(http.StatusNotFound, "GET "+host+"/.infra/ask?domain="+host)
+	w.get(http.StatusForbidden, "POST "+host+"/", header, "Origin: http://"+host)
+	w.get(http.StatusOK, "POST "+host+"/", header, "Origin: https://"+host)
+	w.socket(header)
+
+	require.Equal(t, []string{host}, certificates.hosts.Load())
+	w.editInfra(func(i *v1alpha1.Infra) { i.Spec.Routes = nil })
+	w.eventually(func(c *assert.CollectT) { assert.Empty(c, certificates.hosts.Load()) })
+}
