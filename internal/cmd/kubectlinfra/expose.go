@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +26,7 @@ type exposeOptions struct {
 	public, accessGiven, remove bool
 	// asLocalhostGiven is true if the command line contains --as-localhost with any value.
 	asLocalhost, asLocalhostGiven bool
+	timeout                       time.Duration
 }
 
 // newExpose returns `kubectl infra expose`.
@@ -35,6 +37,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 		Short: "Give a name to a web service in a guest, or list the names",
 		Long: "Give a name to an HTTP port on a guest's loopback interface, and print its URL. The route is private unless you specify --public. " +
 			"For a private route without a valid link, the command prints a link that works for one day.\n\n" +
+			"If the gateway obtains its own certificates, the command waits until the name answers, or names the cause. The route stays in either case.\n\n" +
 			"Without a port, the command lists the routes and their problems.",
 		Example: "  kubectl infra expose web 8080\n  kubectl infra expose web front 8080 --host app.example.net --public\n" +
 			"  kubectl infra expose\n  kubectl infra expose --host app.example.net --remove",
@@ -66,6 +69,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&o.asLocalhost, "as-localhost", false,
 		"Present the requests of a private route as if they were for localhost. Use it if the service answers 403, as JupyterLab and Vite do. To undo it, pass --as-localhost=false.")
 	cmd.Flags().BoolVar(&o.remove, "remove", false, "Remove the route and its links.")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "How long to wait until the name answers over HTTPS. With 0, the command does not wait.")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "", "Output format of the list. One of: (json, yaml).")
 	completeFlag(cmd, "host", f.completeRoutes(func(r client.Route, _ []string) []string { return []string{r.Host} }))
 	completeFlag(cmd, "output", oneOf("json", "yaml"))
@@ -191,7 +195,10 @@ func (o *exposeOptions) expose(ctx context.Context, c *client.Client) error {
 	if r.LacksProxy() {
 		note += "\nThe development server serves only names below localhost by itself, so this name requires a DNS record and an HTTPS proxy."
 	}
-	return o.printURL(r, fmt.Sprintf("%s leads to port %d of %s. %s", r.URL, r.Port, r.Guest, note), url)
+	if err := o.printURL(r, fmt.Sprintf("%s leads to port %d of %s. %s", r.URL, r.Port, r.Guest, note), url); err != nil || o.timeout <= 0 {
+		return err
+	}
+	return o.awaitName(ctx, c, r)
 }
 
 func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client) error {

@@ -23,6 +23,8 @@ type cli struct {
 	root bool
 	// home and sudoUID are the values of HOME and SUDO_UID. Either can be empty.
 	home, sudoUID string
+	// httpsDefaults gives a new gateway other ports in tests.
+	httpsDefaults HTTPS
 	// dialDNS replaces the system's nameserver for the status command in tests.
 	dialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }

@@ -186,6 +186,7 @@ const (
 	adminKubeconfig = "admin.kubeconfig"
 	appliedFile     = "config.digest"
 	gatewayFile     = "gateway.json"
+	certificatesDir = "certificates"
 	bucketDir       = "bucket"
 	notifyFile      = "notify.url"
 	reserveFile     = "reserve"

@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// extend adds an offer, a request, a storage or a receiver to an existing installation. It keeps the login
+// extend adds an offer, a request, HTTPS, a storage or a receiver to an existing installation. It keeps the login
 // and the rest of the configuration file.
 func (s *setup) extend(cmd *cobra.Command, account string) error {
 	ctx, c := cmd.Context(), &s.config
@@ -38,8 +38,11 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 	if c.Account != old.Account {
 		return fmt.Errorf("%s already exists for the account %s, not %s: omit the account, or choose another --config", s.configPath(), old.Account, c.Account)
 	}
+	if err := s.chooseHTTPS(ctx, false); err != nil {
+		return err
+	}
 	if s.offer && old.Offer == nil {
-		if err := s.checkHost(ctx, cmd.InOrStdin()); err != nil {
+		if err := s.checkHost(ctx); err != nil {
 			return err
 		}
 	}
@@ -75,26 +78,29 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 	}
 	s.line("Login", "is unchanged. To replace it, run: %s", s.command("login"))
 	s.line("Saved", "%s", s.configPath())
+	if old.Request == nil {
+		s.printRecovery(ctx, saved)
+	}
+	if !s.restarted {
+		s.restarted, err = s.offerStart(cmd, "Restart the service now? Its guests keep running.", "restart")
+	}
 	if !s.restarted {
 		fmt.Fprintf(s.out, "\nRestart the service:\n  %s\n", s.serviceCommand("restart"))
 	}
 	s.printNextSteps(saved, cmp.Or(names.handles[c.Account], c.Account))
-	if old.Request == nil || s.location != nil && s.location.hasBackups {
-		s.printRecovery(ctx, saved)
-	}
-	return nil
+	return err
 }
 
 // checkExtension returns an error unless the flags add a section and leave the other settings alone.
 func (s *setup) checkExtension(cmd *cobra.Command, old *Config) error {
-	if addsOffer := s.offer && old.Offer == nil; !addsOffer && (!s.request || old.Request != nil) && s.backups+s.notifyFile == "" {
-		return fmt.Errorf("%s already exists, and setup can add only an offer or a request that it lacks, --backups and --notify-url-file: edit the file, "+
+	if addsOffer := s.offer && old.Offer == nil; !addsOffer && (!s.request || old.Request != nil) && !s.changesSettings() {
+		return fmt.Errorf("%s already exists, and setup can add only an offer or a request that it lacks, --https, --backups and --notify-url-file: edit the file, "+
 			"use the commands offer-to, request-from and login, or move the file away to set up again", s.configPath())
 	} else if !addsOffer && s.hostOptions != (hostOptions{}) {
 		return fmt.Errorf("%s already has an offer: remove --provider, --relay, --relay-key, --address, --ports and --image, and edit the file to change the offer", s.configPath())
 	}
-	if s.backups != "" && !s.request && old.Request == nil {
-		return errors.New("--backups applies only to the guests that you request: add --request-from HANDLE, or remove it")
+	if (s.backups != "" || s.https) && !s.request && old.Request == nil {
+		return errRequiresRequest
 	}
 	var errs []error
 	for _, setting := range []struct {
@@ -147,6 +153,13 @@ func (s *setup) extendedFile(old *Config, data []byte, names *accounts) ([]byte,
 	if s.location != nil {
 		setString(root, "backupDir", s.config.BackupDir)
 		setString(root, "backupS3Config", s.config.BackupS3Config)
+	}
+	if s.https {
+		https, err := toNode(s.config.Gateway.HTTPS)
+		if err != nil {
+			return nil, err
+		}
+		child(child(root, "gateway", yaml.MappingNode), "https", yaml.MappingNode).Content = https.Content[0].Content
 	}
 	if s.notifyURL != "" {
 		setString(child(root, "notify", yaml.MappingNode), "urlFile", s.config.Notify.URLFile)

@@ -22,6 +22,7 @@ type Gateway struct {
 	Listen         string        `json:"listen,omitempty"`
 	TrustedProxies []string      `json:"trustedProxies,omitempty"`
 	Relay          *GatewayRelay `json:"relay,omitempty"`
+	HTTPS          *HTTPS        `json:"https,omitempty"`
 
 	MaxRequests      *int   `json:"maxRequests,omitempty"`
 	RouteConcurrency *int   `json:"routeConcurrency,omitempty"`
@@ -77,6 +78,9 @@ func (c *Config) validateGateway(p *problems) {
 	if _, err := c.Gateway.limits(); err != nil {
 		p.add("%v", err)
 	}
+	if https := c.Gateway.HTTPS; https != nil {
+		https.validate(p, "gateway.https.directory", "gateway.https.email")
+	}
 	if c.Gateway.Relay == nil {
 		return
 	}
@@ -115,6 +119,11 @@ func (c *Config) openGateway(ctx context.Context) (_ *installation.Gateway, err 
 	if g.Listener, err = gateway.Listen(ctx, o.Listen, "gateway.listen"); err != nil {
 		return nil, err
 	}
+	if c.Gateway.HTTPS != nil { // Without the service, hosts would end the guests, so a taken port only causes a problem.
+		if g.HTTPS, g.HTTPSErr = c.Gateway.HTTPS.open(ctx, c.path(certificatesDir)); g.HTTPSErr != nil {
+			klog.FromContext(ctx).Error(g.HTTPSErr, "The gateway does not serve HTTPS")
+		}
+	}
 	g.RelayChanged = func() { c.saveGatewayState(ctx, g) }
 	c.saveGatewayState(ctx, g)
 	return g, nil
@@ -128,10 +137,18 @@ type gatewayState struct {
 	RelayPort int    `json:"relayPort,omitempty"`
 	// Problem explains why the tunnel is down, and includes the remedy.
 	Problem string `json:"problem,omitempty"`
+	// HTTPS is the address of the public listener, and HTTPSProblem explains why there is none.
+	HTTPS        string `json:"https,omitempty"`
+	HTTPSProblem string `json:"httpsProblem,omitempty"`
 }
 
 func (c *Config) saveGatewayState(ctx context.Context, g *installation.Gateway) {
 	state := gatewayState{Address: g.Listener.Addr().String()}
+	if g.HTTPS != nil {
+		state.HTTPS = g.HTTPS.Secure.Addr().String()
+	} else if g.HTTPSErr != nil {
+		state.HTTPSProblem = g.HTTPSErr.Error()
+	}
 	if g.Relay != nil {
 		r, port := c.gatewayRelay()
 		state.Relay, state.RelayPort = r.Server, port
@@ -169,6 +186,11 @@ func (s *status) reportGateway(ctx context.Context, r *report) {
 		return
 	}
 	r.line("Gateway", "listens at %s", state.Address)
+	if state.HTTPS != "" {
+		r.line("", "It serves HTTPS at %s, with its own certificates", state.HTTPS)
+	} else if state.HTTPSProblem != "" {
+		r.problem("", "%s. Then run: %s", state.HTTPSProblem, s.serviceCommand("restart"))
+	}
 	if state.Problem != "" {
 		r.problem("", "the tunnel from %s is down: %s", state.Relay, state.Problem)
 	} else if state.Relay != "" {

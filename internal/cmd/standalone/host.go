@@ -47,7 +47,7 @@ func (o *hostOptions) addFlags(cmd *cobra.Command) {
 }
 
 // checkHost checks that the machine can host guests, and fills in the offer.
-func (s *setup) checkHost(ctx context.Context, in io.Reader) error {
+func (s *setup) checkHost(ctx context.Context) error {
 	o := s.config.Offer
 	o.Ports = cmp.Or(s.ports, defaultPorts)
 	if _, _, err := parsePorts(o.Ports); err != nil {
@@ -64,7 +64,7 @@ func (s *setup) checkHost(ctx context.Context, in io.Reader) error {
 		o.Images[0] = hosting.OfferedImage{Name: image.Name} // each release supplies the source
 	}
 	s.line("Image", "%s", cmp.Or(image.Description, image.Name))
-	if err := s.chooseProvider(ctx, in); err != nil {
+	if err := s.chooseProvider(ctx); err != nil {
 		return err
 	}
 	memory, free, err := machineSize(existingParent(s.config.DataDir))

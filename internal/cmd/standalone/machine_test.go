@@ -60,6 +60,7 @@ type machine struct {
 	home, config, data, port string
 	pds                      *testpds.Server
 	dns                      *testdns.Server
+	https                    HTTPS
 
 	api     *typed.SocialwebV1alpha1Client
 	hosting *hostingclient.HostingV1alpha1Client
@@ -84,7 +85,9 @@ func newMachineAt(t *testing.T, pds *testpds.Server) *machine {
 }
 
 // cli returns the commands of an ordinary user who has the machine's home directory.
-func (m *machine) cli() *cli { return &cli{config: m.config, home: m.home, dialDNS: m.dns.Dial} }
+func (m *machine) cli() *cli {
+	return &cli{config: m.config, home: m.home, dialDNS: m.dns.Dial, httpsDefaults: m.https}
+}
 
 func (m *machine) do(ctx context.Context, out *testbinary.Buffer, stdin string, args ...string) error {
 	cmd := m.cli().newCommand()

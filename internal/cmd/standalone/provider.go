@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -13,12 +12,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
-	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // chooseProvider sets the offer's provider, and checks that it works. Containers require the flag or a person's consent.
-func (s *setup) chooseProvider(ctx context.Context, in io.Reader) error {
+func (s *setup) chooseProvider(ctx context.Context) error {
 	o := s.config.Offer
 	keyword := slices.IndexFunc(o.Requesters, isKeyword)
 	if s.provider == container.Name {
@@ -30,10 +28,10 @@ func (s *setup) chooseProvider(ctx context.Context, in io.Reader) error {
 	}
 	warning, err := s.config.probeProvider(ctx)
 	lacksKVM := err != nil || warning != nil && warning.Reason == qemu.ReasonEmulated
-	if lacksKVM && s.provider == "" && s.root && keyword < 0 && prompt.IsTerminal(in) {
-		fmt.Fprint(s.out, "\nThis machine cannot run virtual machines with KVM, but it can run guests as containers. They are fast, but they\n"+
-			"share this machine's kernel, so offer them only to people you trust.\nUse containers? [y/N] ")
-		if yes, err := prompt.Yes(ctx, in); err != nil {
+	if lacksKVM && s.provider == "" && s.root && keyword < 0 {
+		const question = "\nThis machine cannot run virtual machines with KVM, but it can run guests as containers. They are fast, but they\n" +
+			"share this machine's kernel, so offer them only to people you trust.\nUse containers?"
+		if yes, err := s.confirm(ctx, question); err != nil {
 			return err
 		} else if yes {
 			return s.useContainers(ctx)

@@ -80,19 +80,19 @@ func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) 
 	if err := installation.WritePrivate(c.path(appliedFile), []byte(c.digest())); err != nil {
 		_ = os.Remove(c.path(appliedFile)) // an outdated file would make the status command ask for a restart
 	}
-	components, err := c.components()
+	_ = os.Remove(c.path(gatewayFile)) // the file describes the previous run, if it exists
+	var front *installation.Gateway
+	if c.Gateway != nil {
+		if front, err = c.openGateway(ctx); err != nil {
+			return err
+		}
+		defer front.Close()
+	}
+	components, err := c.components(front)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, components.Controllers.Providers.Close()) }()
-	_ = os.Remove(c.path(gatewayFile)) // the file describes the previous run, if it exists
-	if c.Gateway != nil {
-		if components.Gateway, err = c.openGateway(ctx); err != nil {
-			return err
-		}
-		defer components.Gateway.Listener.Close() //nolint:errcheck // the gateway has usually closed it
-		components.Controllers.GatewayURL = gateway.PublicURL
-	}
 	components.Controllers.Unavailable = space.problem.Load
 	components.Tasks = append(components.Tasks, space.run, (&reloader{path: cli.configPath(), applied: c}).run)
 	components.Ready = func(info installation.Info) {
@@ -147,14 +147,17 @@ func (c *Config) port() int { return cmp.Or(c.Port, installation.DefaultPort) }
 func (c *Config) listenAddress() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.port())) }
 
 // components returns the configuration of the components that the service runs. It also creates the
-// provider.
-func (c *Config) components() (installation.Components, error) {
-	components := installation.Components{DID: c.Account, ConfigureRepo: c.configureRepo, Apply: c.apply}
+// provider. The gateway can be nil.
+func (c *Config) components(front *installation.Gateway) (installation.Components, error) {
+	components := installation.Components{Gateway: front, DID: c.Account, ConfigureRepo: c.configureRepo, Apply: c.apply}
 	controllers := &components.Controllers
 	controllers.Network = manager.Network{
 		AllowPrivate: c.AllowPrivateAddresses, PLCURL: c.PLCURL, Jetstream: c.MarketEvents, DisablePublicJetstream: c.DisablePublicJetstream,
 	}
 	controllers.Notify = c.receivers()
+	if front != nil {
+		controllers.GatewayURL = gateway.PublicURL
+	}
 	var roles []string
 	if r := c.Request; r != nil {
 		price, err := market.ParsePrice(cmp.Or(r.MaxPrice, "0"))
@@ -168,7 +171,7 @@ func (c *Config) components() (installation.Components, error) {
 		roles = append(roles, "requested from "+describe(r.Bidders))
 	}
 	if c.Offer != nil {
-		if err := c.addHost(controllers); err != nil {
+		if err := c.addHost(controllers, publicPorts(front)); err != nil {
 			return components, err
 		}
 		components.Offer = name
@@ -206,11 +209,11 @@ func (c *Config) apply(ctx context.Context, server *rest.Config) error {
 func describe(accounts []string) string { return cmp.Or(strings.Join(accounts, ", "), "nobody") }
 
 // addHost adds the provider and the relay.
-func (c *Config) addHost(m *manager.Config) error {
+func (c *Config) addHost(m *manager.Config, gatewayPorts []uint16) error {
 	o, kind := c.Offer, c.Offer.provider()
 	config := machinehost.Config{
 		Config:     supervisor.Config{Dir: c.path(kind)},
-		Advertised: c.computeOffer().Spec.Address, TolerateMissingPrograms: true,
+		Advertised: c.computeOffer().Spec.Address, TolerateMissingPrograms: true, GatewayPorts: gatewayPorts,
 	}
 	if o.Address != "" {
 		config.Address = "0.0.0.0"

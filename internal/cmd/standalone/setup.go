@@ -21,6 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 // setup contains the flags and the results of infra-apiserver standalone setup.
@@ -32,6 +33,8 @@ type setup struct {
 	offerTo, requestFrom []string
 	offer, request       bool
 	backups, notifyFile  string
+	https, start         bool
+	acme                 HTTPS
 	in                   io.Reader
 
 	// location is nil unless the user has named a storage. notifyURL is "" unless the user has named a receiver.
@@ -49,11 +52,13 @@ func (c *cli) newSetup() *cobra.Command {
 		Use:   "setup [HANDLE | DID]",
 		Short: "Check this machine, log in to your account and write the configuration",
 		Long: "Check this machine, log in to your account and write the configuration. Nothing is written unless all checks pass.\n\n" +
+			"At a terminal, the command asks for everything that one machine needs, and offers to start the service. Each question has a flag.\n\n" +
 			"To offer guests, the command checks KVM and QEMU or containers, the disk and how requesters can reach the machine. It then offers each " +
 			"core eight times, half of the memory and half of the free disk space, to the accounts that you name and to nobody else.\n\n" +
-			"On an existing installation, the command adds the offer or the request that the configuration lacks. It keeps the login " +
+			"On an existing installation, the command adds the offer, the request or --https. It keeps the login " +
 			"and the rest of the file, so you can omit the account. With --backups, it stops the service, and moves the backups there.",
-		Example: "  sudo infra-apiserver standalone setup alice.example.com --request-from bob.example.com\n" +
+		Example: "  sudo infra-apiserver standalone setup alice.example.com\n" +
+			"  sudo infra-apiserver standalone setup alice.example.com --request-from bob.example.com\n" +
 			"  sudo infra-apiserver standalone setup alice.example.com --offer-to alice.example.com --request-from alice.example.com\n" +
 			"  sudo infra-apiserver standalone setup bob.example.com --offer-to alice.example.com --relay tunnel@relay.example.com --relay-key relay-key\n" +
 			"  sudo infra-apiserver standalone setup --offer-to carol.example.com --address alice.example.com",
@@ -76,6 +81,10 @@ func (c *cli) newSetup() *cobra.Command {
 	flags.StringVar(&s.backups, "backups", "", "Store your guests' backups in this S3 bucket, as in https://s3.example.net/bucket, or in this directory. "+
 		"The command asks for the bucket's keys, unless AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set.")
 	flags.StringVar(&s.notifyFile, "notify-url-file", "", "File that contains the URL of an ntfy topic, which is notified of problems.")
+	flags.BoolVar(&s.https, "https", false, "Serve the names of routes at the ports 443 and 80, and obtain their certificates. This accepts the terms of the certificate authority.")
+	flags.StringVar(&s.acme.Email, "acme-email", "", "Contact address for the certificate authority.")
+	flags.StringVar(&s.acme.Directory, "acme-directory", "", "URL of the certificate authority's ACME directory. Defaults to Let's Encrypt.")
+	flags.BoolVar(&s.start, "start", false, "Enable and start the service with systemd, or restart it on an existing installation.")
 	flags.StringVar(&s.config.DataDir, "data-dir", "", "Directory for the store and the guests' disks. Defaults to /var/lib/infra-apiserver for "+
 		"root, and to ~/.local/state/infra-apiserver for other users.")
 	flags.IntVar(&s.config.Port, "port", installation.DefaultPort, "Port of the API server on 127.0.0.1.")
@@ -91,6 +100,10 @@ func (c *cli) newSetup() *cobra.Command {
 func (s *setup) run(cmd *cobra.Command, account string) error {
 	ctx, c := cmd.Context(), &s.config
 	s.in, s.out = cmd.InOrStdin(), cmd.OutOrStdout()
+	account, err := s.chooseRoles(ctx, account)
+	if err != nil {
+		return err
+	}
 	if err := s.checkFlags(); err != nil {
 		return err
 	}
@@ -110,8 +123,11 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err := c.checkDataOwner(ctx); err != nil {
 		return err
 	}
+	if err := s.chooseHTTPS(ctx, !cmd.Flags().Changed("https")); err != nil {
+		return err
+	}
 	if c.Offer != nil {
-		if err := s.checkHost(ctx, cmd.InOrStdin()); err != nil {
+		if err := s.checkHost(ctx); err != nil {
 			return err
 		}
 	}
@@ -138,18 +154,31 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 		return err
 	}
 	s.line("Saved", "%s", s.configPath())
-	fmt.Fprintf(s.out, "\nStart the service:\n%s%s", s.prepareStart(), s.installKubeconfig(c))
+	howToStart, kubeconfig := s.prepareStart(), s.installKubeconfig(c)
+	s.printRecovery(ctx, c) // The key is read from the store, which the service locks.
+	started, err := s.offerStart(cmd, "Start the service now, and at every boot?", "enable", "--now")
+	if !started {
+		fmt.Fprintf(s.out, "\nStart the service:\n%s", howToStart)
+	} else if s.hasUserUnit() {
+		fmt.Fprint(s.out, lingerAdvice)
+	}
+	fmt.Fprint(s.out, kubeconfig)
 	s.printNextSteps(c, cmp.Or(names.handles[c.Account], c.Account))
-	s.printRecovery(ctx, c)
-	return nil
+	return err
 }
+
+var errRequiresRequest = errors.New("--backups and --https apply only to the guests that you request: add --request-from HANDLE, or remove them")
 
 func (s *setup) checkFlags() (err error) {
 	s.offer, s.request = s.offer || len(s.offerTo) > 0, s.request || len(s.requestFrom) > 0
 	switch installed := exists(s.configPath()); {
-	case !installed && s.backups != "" && !s.request:
-		return errors.New("--backups applies only to the guests that you request: add --request-from HANDLE, or remove it")
-	case !s.offer && !s.request && (!installed || s.backups+s.notifyFile == ""):
+	case !installed && (s.backups != "" || s.https) && !s.request:
+		return errRequiresRequest
+	case s.acme != (HTTPS{}) && !s.https && (installed || !prompt.IsTerminal(s.in)):
+		return errors.New("--acme-email and --acme-directory apply only to HTTPS: add --https, or remove them")
+	case s.start && s.root && !s.hasUnit():
+		return errors.New("--start requires a systemd unit, which root has only for the default configuration file: remove --start or --config")
+	case !s.offer && !s.request && (!installed || !s.changesSettings()):
 		return errors.New("specify --request-from HANDLE to request guests, --offer-to HANDLE to offer them, or both")
 	case (s.relay == "") != (s.relayKey == ""):
 		return errors.New("--relay and --relay-key must be used together: specify the relay, and a private key that it accepts")
@@ -164,6 +193,9 @@ func (s *setup) checkFlags() (err error) {
 	s.config.DataDir, err = filepath.Abs(cmp.Or(s.config.DataDir, dataDir))
 	return err
 }
+
+// changesSettings reports whether the flags change something else than the roles.
+func (s *setup) changesSettings() bool { return s.backups != "" || s.notifyFile != "" || s.https }
 
 // checkMachine checks the requirements that apply to every configuration. It runs before the login,
 // so that the user does not log in for a setup that is going to fail.
@@ -305,9 +337,16 @@ func (s *setup) printNextSteps(c *Config, account string) {
 	} else if c.Offer != nil && !slices.Equal(c.Offer.Requesters, []string{c.Account}) {
 		fmt.Fprintf(s.out, "Ask your requesters to run:\n  sudo infra-apiserver standalone setup THEIR-HANDLE --request-from %s\n", account)
 	}
-	if c.Request != nil && len(c.Request.Bidders) == 0 {
+	switch {
+	case c.Request == nil:
+	case s.foundBackups():
+		fmt.Fprintln(s.out, "The storage already has backups. To bring their guests back, run:\n  kubectl-infra recover")
+	case len(c.Request.Bidders) == 0:
 		fmt.Fprintln(s.out, "To get a shell in a temporary guest, run:\n  kubectl-infra run --bidder HANDLE")
-	} else if c.Request != nil {
+	case c.Gateway != nil && c.Gateway.HTTPS != nil:
+		fmt.Fprintln(s.out, "To run the Compose project in a directory, and to give it a name, run:\n"+
+			"  kubectl-infra deploy\n  kubectl-infra expose NAME PORT --host app.example.net --public")
+	default:
 		fmt.Fprintln(s.out, "To get a shell in a temporary guest, run:\n  kubectl-infra run")
 	}
 }

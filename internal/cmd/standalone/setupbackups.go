@@ -52,15 +52,6 @@ func (l *backupLocation) save(c *Config) error {
 	return nil
 }
 
-// ask prints a question, and returns the answer. Without a terminal, it returns "".
-func (s *setup) ask(ctx context.Context, question string) (string, error) {
-	if !prompt.IsTerminal(s.in) {
-		return "", nil
-	}
-	fmt.Fprint(s.out, question)
-	return prompt.Line(ctx, s.in)
-}
-
 // chooseBackups asks for the storage unless a flag names it, and tests it.
 func (s *setup) chooseBackups(ctx context.Context) (err error) {
 	if s.backups == "" && s.request {
@@ -152,15 +143,15 @@ func (l *backupLocation) test(ctx context.Context) error {
 	return err
 }
 
-// printRecovery shows the recovery key, or names the command that uses the one of an earlier installation. The key
+// foundBackups reports whether the new storage has the backups of an earlier installation.
+func (s *setup) foundBackups() bool { return s.location != nil && s.location.hasBackups }
+
+// printRecovery shows the recovery key, unless the user is going to import that of an earlier installation. The key
 // appears only on a terminal, so that it reaches no log.
 func (s *setup) printRecovery(ctx context.Context, c *Config) {
 	const advice = "Without the recovery key, nobody can read your backups. It also gives root access to your guests. "
 	switch {
-	case c.Request == nil:
-		return
-	case s.location != nil && s.location.hasBackups:
-		fmt.Fprintln(s.out, "The storage already has backups. To bring their guests back, run:\n  kubectl-infra recover")
+	case c.Request == nil || s.foundBackups():
 		return
 	case prompt.IsTerminal(s.out):
 		if keys, err := c.exportKeys(ctx); err == nil {

@@ -52,6 +52,8 @@ func (c *cli) hasUserUnit() bool {
 	return path != "" && (exists(path) || c.usesDefaultConfig() && exists(packagedUnit))
 }
 
+func (c *cli) hasUnit() bool { return c.absConfig() == systemConfig || c.hasUserUnit() }
+
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil

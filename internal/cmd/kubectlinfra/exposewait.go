@@ -1,0 +1,143 @@
+package kubectlinfra
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	"socialweb.computer/infra-apiserver/internal/problem"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// namePollInterval is the pause between two visits of a new name.
+const namePollInterval = 500 * time.Millisecond
+
+// reach tells how far a visit of a name has come.
+type reach int
+
+const (
+	reachedNothing reach = iota // The name has no address, its port is closed, or it leads elsewhere.
+	reachedPort                 // The handshake has failed, as it does without a certificate.
+	reachedGateway              // The gateway could not reach the service.
+	reachedService
+)
+
+// visitResult is the outcome of one request. Its error is nil only for reachedService.
+type visitResult struct {
+	reach
+	err error
+}
+
+// awaitName waits until a route answers over HTTPS, if the gateway obtains its own certificates.
+func (o *exposeOptions) awaitName(ctx context.Context, c *client.Client, r client.Route) error {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	read := func() []v1alpha1.AtprotoRepo {
+		list, err := c.FailFast().API.AtprotoRepos().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return nil // A user who may edit routes need not be allowed to read accounts.
+		}
+		return list.Items
+	}
+	repos := read()
+	if !client.ObtainsCertificates(repos) {
+		return nil
+	}
+	fmt.Fprintf(o.Err, "Waiting until %s answers.\n", r.Host)
+	w := nameWait{host: r.Host, earlier: client.CertificateFailure(repos, r.Host)}
+	err := wait.PollUntilContextCancel(ctx, namePollInterval, true, func(ctx context.Context) (bool, error) {
+		visit, failure := visitName(ctx, r.URL), client.CertificateFailure(read(), r.Host)
+		return ctx.Err() == nil && w.observe(visit, failure, o.Clock.Now()), nil
+	})
+	switch {
+	case w.cause != nil:
+		return fmt.Errorf("the route exists, but %w", w.cause)
+	case err != nil:
+		return fmt.Errorf("the route exists, but %s has not answered: to see why, run: kubectl infra status (%w)", r.Host, err)
+	}
+	fmt.Fprintf(o.Err, "%s answers over HTTPS.\n", r.Host)
+	return nil
+}
+
+// nameWait decides when the wait for a name is over.
+type nameWait struct {
+	host string
+	// earlier is the failure that the gateway reported at the start. The user may have removed its cause since.
+	earlier *v1alpha1.CertificateFailure
+	// cause explains why the name did not answer at the last visit.
+	cause error
+}
+
+// observe reports whether further waiting is useless.
+func (w *nameWait) observe(visit visitResult, failure *v1alpha1.CertificateFailure, now time.Time) bool {
+	switch {
+	case visit.reach == reachedService:
+		w.cause = nil
+		return true
+	case visit.reach == reachedGateway:
+		w.cause = fmt.Errorf("the service behind %s does not answer (%w): check the port, and run: kubectl infra status", w.host, visit.err)
+		return true
+	case failure != nil:
+		p := problem.OfCertificate(w.host, failure, now)
+		w.cause = fmt.Errorf("%s. %s", p.Message, p.Remedy)
+		// A visit that reaches the gateway makes it try again soon.
+		retries := visit.reach == reachedPort && failure.Reason != v1alpha1.ReasonAuthorityLimit && failure.Reason != v1alpha1.ReasonListenFailed
+		return !retries || !equality.Semantic.DeepEqual(failure, w.earlier)
+	case visit.reach == reachedNothing:
+		w.cause = fmt.Errorf("%s is not reachable from here (%w): point its DNS record to the installation's machine, and open port 443", w.host, visit.err)
+	default:
+		w.cause = fmt.Errorf("%s has no certificate that this machine trusts (%w): check that its DNS record points to the installation's machine", w.host, visit.err)
+	}
+	return false
+}
+
+// visitName requests a route's front page without a token.
+func visitName(ctx context.Context, url string) visitResult {
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{TLSHandshakeStart: func() { connected.Store(true) }})
+	// A gateway answers this path itself, so it shows whether the name still leads to another server.
+	status, fromGateway, err := head(ctx, url+".infra/")
+	if err == nil && !fromGateway {
+		return visitResult{reachedNothing, errors.New("another server answers")}
+	}
+	if err == nil {
+		status, fromGateway, err = head(ctx, url)
+	}
+	switch {
+	case err != nil && connected.Load():
+		return visitResult{reachedPort, err}
+	case err != nil:
+		return visitResult{reachedNothing, err}
+	case fromGateway && status != http.StatusUnauthorized:
+		return visitResult{reachedGateway, errors.New(http.StatusText(status))}
+	}
+	return visitResult{reach: reachedService}
+}
+
+// head makes one request, and reports whether its response is an error page of a gateway.
+func head(ctx context.Context, url string) (status int, fromGateway bool, _ error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodHead, url, http.NoBody)
+	if err != nil {
+		return 0, false, err
+	}
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: proxy.ConnectTimeout}).DialContext,
+		TLSHandshakeTimeout: proxy.ConnectTimeout, DisableKeepAlives: true,
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return 0, false, err
+	}
+	return response.StatusCode, response.Header.Get(proxy.ErrorHeader) != "", response.Body.Close()
+}

@@ -1,0 +1,66 @@
+package kubectlinfra
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func TestWaitForANameEndsWithItsCause(t *testing.T) {
+	t.Parallel()
+	failure := func(reason, message string) *v1alpha1.CertificateFailure {
+		return &v1alpha1.CertificateFailure{Host: "app.example.net", Reason: reason, Message: message}
+	}
+	earlier := failure(v1alpha1.ReasonValidationUnreachable, "earlier")
+	for name, c := range map[string]struct {
+		reach   reach
+		failure *v1alpha1.CertificateFailure
+		over    bool
+		cause   string
+	}{
+		"the service answers":          {reachedService, earlier, true, ""},
+		"nothing listens in the guest": {reachedGateway, nil, true, "check the port"},
+		"the first attempt runs":       {reachedPort, nil, false, "no certificate that this machine trusts"},
+		"only this client is cut off":  {reachedNothing, nil, false, "open port 443"},
+		"no DNS record":                {reachedNothing, failure(v1alpha1.ReasonDNSRecordMissing, ""), true, "Point the name's DNS record"},
+		"the port is still closed":     {reachedNothing, earlier, true, "open its ports 80 and 443"},
+		"the user has opened the port": {reachedPort, earlier, false, "earlier"},
+		"the next attempt fails too":   {reachedPort, failure(v1alpha1.ReasonWrongServer, "later"), true, "later. Another server answers"},
+		"the authority's limit":        {reachedPort, failure(v1alpha1.ReasonAuthorityLimit, ""), true, "authority's limit"},
+	} {
+		w := nameWait{host: "app.example.net", earlier: earlier}
+		assert.Equal(t, c.over, w.observe(visitResult{c.reach, errors.New("details")}, c.failure, time.Now()), name)
+		if c.cause == "" {
+			assert.NoError(t, w.cause, name)
+		} else {
+			assert.ErrorContains(t, w.cause, c.cause, name)
+		}
+	}
+}
+
+func TestVisitTellsTheGatewayFromOtherServers(t *testing.T) {
+	t.Parallel()
+	gateway := func(front http.Handler) http.Handler {
+		mux := http.NewServeMux()
+		mux.Handle("/.infra/", &proxy.Error{Status: http.StatusNotFound})
+		mux.Handle("/", front)
+		return mux
+	}
+	for handler, want := range map[http.Handler]reach{
+		http.NewServeMux():                                     reachedNothing,
+		gateway(proxy.ErrBadGateway):                           reachedGateway,
+		gateway(&proxy.Error{Status: http.StatusUnauthorized}): reachedService,
+		gateway(http.NotFoundHandler()):                        reachedService,
+	} {
+		server := httptest.NewServer(handler)
+		assert.Equal(t, want, visitName(t.Context(), server.URL+"/").reach)
+		server.Close()
+	}
+}
