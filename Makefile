@@ -357,7 +357,7 @@ e2e-services: needs-qemu build bin/released bin/kubectl bin/weed bin/miniflux.ap
 	$(E2E_TEST) -timeout 90m ./test/services
 
 .PHONY: e2e-standalone
-e2e-standalone: needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kubectl bin/nfpm bin/miniflux.app bin/machine/initrd $(SERVICE_IMAGES) $(REFERENCE_PDS) ## Run the tutorial and the Miniflux recipe behind NAT, log in with OAuth, and install the package (requires root)
+e2e-standalone: needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kubectl bin/nfpm bin/weed bin/miniflux.app bin/machine/initrd $(SERVICE_IMAGES) $(REFERENCE_PDS) ## Run the tutorial and the Miniflux recipe behind NAT, log in with OAuth, and install the package (requires root)
 	$(E2E_TEST) -timeout 60m ./test/standalone
 
 # The node has no external network, so `go list` downloads the tests' modules first.

@@ -18,8 +18,11 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/testutil/testcaddy"
+	"socialweb.computer/infra-apiserver/internal/testutil/testhttps"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/test/bench/measure"
@@ -138,6 +141,9 @@ func BenchmarkNames(b *testing.B) {
 		"≤ 1.3", "parsing and writing HTTP twice more")
 	row("Download time", "`ssh -L`", measure.Turns(b, 1, 7, gateway.side(downloadBytes), forwarded.side(downloadBytes)),
 		"≤ 1.25", "encryption and copying")
+	direct, behindCaddy := e.secureEntrances(b)
+	row("Small request over HTTPS", "Caddy and the gateway", measure.Turns(b, 50, smallRequests, direct(smallBytes), behindCaddy(smallBytes)), "≤ 1", "TLS and SSH")
+	row("Download over HTTPS", "Caddy and the gateway", measure.Turns(b, 1, 7, direct(downloadBytes), behindCaddy(downloadBytes)), "≤ 1", "encryption and copying")
 	alone = measure.Turns(b, 50, smallRequests, gateway.side(smallBytes))
 	stop = web.stall(b, gateway)
 	beside = measure.Turns(b, 50, smallRequests, gateway.side(smallBytes))
@@ -146,6 +152,23 @@ func BenchmarkNames(b *testing.B) {
 		"≤ 2", "all streams share one SSH connection, but each has its own window")
 	row("Takeover to first response", "one SSH login", measure.Turns(b, 1, takeovers, e.takeOver(gateway.get), e.logIn),
 		"≤ 2", "a certificate from the API, the SSH handshake, and one request")
+}
+
+// secureEntrances starts a gateway with its own certificates, and Caddy in front of the same gateway. Both use HTTP/1.1,
+// with which Caddy is faster for a single stream.
+func (e *env) secureEntrances(b *testing.B) (direct, behindCaddy func(size int) measure.Side) {
+	b.Helper()
+	server, err := clientcmd.BuildConfigFromFlags("", e.kubeconfig())
+	require.NoError(b, err)
+	g := testhttps.Start(b, server)
+	g.Await(b, routedHost)
+	through := func(front *testcaddy.Caddy) func(int) measure.Side {
+		transport := front.Transport(b, false)
+		return func(size int) measure.Side {
+			return measure.Timed(func(ctx context.Context, _ int) error { return fetch(ctx, transport, size, 1) })
+		}
+	}
+	return through(&testcaddy.Caddy{Port: g.Port, CAFile: g.CAFile}), through(testcaddy.Start(b, g.Address))
 }
 
 // stall starts downloads that nobody reads, and waits until they have filled all buffers.
@@ -223,6 +246,6 @@ func (e *env) logIn(ctx context.Context, _ int) (time.Duration, error) {
 func namesSection() *measure.Section {
 	return &measure.Section{
 		Title: measure.Names, Rows: named,
-		Intro: fmt.Sprintf("Measured on %s:\nthe gateway of `infra-apiserver dev --guests=local` on loopback. Only the page uses TLS.", machine),
+		Intro: fmt.Sprintf("Measured on %s:\nthe gateway of `infra-apiserver dev --guests=local` on loopback. Only the page and the rows for HTTPS use TLS.", machine),
 	}
 }

@@ -26,28 +26,13 @@ const (
 func (e entrance) page(b *testing.B) measure.Side {
 	b.Helper()
 	transport := testcaddy.Start(b, fmt.Sprint("127.0.0.1:", e)).Transport(b, true)
-	fetch := func() error {
-		request, err := http.NewRequestWithContext(b.Context(), http.MethodGet, fmt.Sprint("https://", routedHost, "/", resourceBytes), http.NoBody)
-		if err != nil {
-			return err
-		}
-		request.Header.Set("X-Infra-Token", routeToken)
-		response, err := transport.RoundTrip(request)
-		if err != nil {
-			return err
-		}
-		n, err := io.Copy(io.Discard, response.Body)
-		if err == nil && (response.ProtoMajor != 2 || n != resourceBytes) {
-			err = fmt.Errorf("got %s %s with %d bytes, want HTTP/2 with %d bytes", response.Proto, response.Status, n, resourceBytes)
-		}
-		return errors.Join(err, response.Body.Close())
-	}
-	require.NoError(b, fetch()) // The resources share this request's connection.
+	resource := func() error { return fetch(b.Context(), transport, resourceBytes, 2) }
+	require.NoError(b, resource()) // The resources share this request's connection.
 	return measure.Timed(func(context.Context, int) error {
 		var resources errgroup.Group
 		resources.SetLimit(http2Streams)
 		for range pageResources {
-			resources.Go(fetch)
+			resources.Go(resource)
 		}
 		return resources.Wait()
 	})
@@ -82,4 +67,22 @@ func (e entrance) openSockets(b *testing.B) (stop func()) {
 			require.NoError(b, errors.Join(err, conn.Close()))
 		}
 	}
+}
+
+// fetch reads a whole response over HTTPS, and checks its size and the major version of HTTP.
+func fetch(ctx context.Context, transport *http.Transport, size, version int) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint("https://", routedHost, "/", size), http.NoBody)
+	if err != nil {
+		return err
+	}
+	request.Header.Set("X-Infra-Token", routeToken)
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	n, err := io.Copy(io.Discard, response.Body)
+	if err == nil && (response.ProtoMajor != version || n != int64(size)) {
+		err = fmt.Errorf("got %s %s with %d bytes, want HTTP/%d with %d bytes", response.Proto, response.Status, n, version, size)
+	}
+	return errors.Join(err, response.Body.Close())
 }

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 // The cases share one PDS and one packaged version of the programs.
 func TestStandalone(t *testing.T) {
 	w := newWorld(t)
-	for name, run := range map[string]func(*testing.T, *world){"package": testPackage, "tutorial": testTutorial, "oauth": testOAuth} {
+	for name, run := range map[string]func(*testing.T, *world){"package": testPackage, "tutorial": testTutorial, "oauth": testOAuth, "one machine": testOneMachine} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			run(t, w)

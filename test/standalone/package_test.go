@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testpebble"
 )
 
 // These scripts run as root in a Debian virtual machine without KVM. The guest in it is a container.
@@ -34,9 +36,11 @@ grep -qw memory /sys/fs/cgroup/cgroup.controllers
 dpkg --field *_1.2.3_amd64.deb Recommends | grep -x 'e2fsprogs, crun, qemu-system-x86, qemu-utils'
 dpkg --fsys-tarfile *_1.2.3_amd64.deb | tar -xO ./usr/share/doc/infra-apiserver/LICENSE.dependencies | grep golang.org/x/crypto@
 if systemctl start infra-apiserver; then exit 1; fi
-echo y | script -qec "infra-apiserver standalone setup dave.test --offer-to dave.test --request-from dave.test --password-file password --image $(cat image)" |
-  tee /dev/stderr | grep -q 'run as containers'
-systemctl enable --now infra-apiserver
+# The answers are for own services, HTTPS, the contact address, containers, backups, notifications and the start.
+printf 'y\ny\n\ny\n\n\ny\n' | script -qec "infra-apiserver standalone setup dave.test --password-file password --image $(cat image) \
+  --acme-directory https://` + acmeHost + testpebble.DirectoryPath + `" | tee /dev/stderr | grep 'run as containers' >/dev/null
+systemctl is-enabled infra-apiserver
+infra-apiserver standalone status | tee /dev/stderr | grep 'serves HTTPS at' >/dev/null
 infra-apiserver standalone status
 for program in infra-apiserver kubectl-infra; do
   . /usr/share/bash-completion/completions/$program

@@ -29,6 +29,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testjetstream"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpebble"
 )
 
 // The product must treat these addresses as public. They exist only in the tests' network
@@ -39,7 +40,9 @@ const (
 	pdsHost      = "pds.infra-test.org"
 	// siteHost serves the files in world.site.
 	siteHost = "www.infra-test.org"
-	// acmeHost is the certificate authority of TestNames.
+	// bucketHost is an S3 server, and blogHost points to serverAddress.
+	bucketHost, blogHost, serverAddress = "s3.infra-test.org", "blog.example.net", "11.0.200.2"
+	// acmeHost is the certificate authority.
 	acmeHost = "acme.infra-test.org"
 	// These names point to the relay. Only routedHost gets a route.
 	routedHost, unroutedHost = "app.example.net", "other.example.net"
@@ -76,6 +79,8 @@ const withoutKubectl = "PATH=${PATH#*:}; "
 type world struct {
 	root, dir, site, ca string
 	pds                 *testpds.Server
+	// hosts maps each name at servers to its http.Handler.
+	hosts sync.Map
 	// jetstreamClients contains the addresses that have connected to the Jetstream.
 	jetstreamClients sync.Map
 }
@@ -99,22 +104,25 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(func() { sh(t, "umount --lazy /etc") })
 	zone := testdns.Zone{Handles: map[string]string{}, Hosts: map[string]string{
 		pdsHost: servers, siteHost: servers, "plc.directory": servers, "relay.example.com": relayAddress, jetstreamHost: servers,
-		acmeHost: servers, routedHost: relayAddress, unroutedHost: relayAddress,
+		bucketHost: servers, blogHost: serverAddress, acmeHost: servers, routedHost: relayAddress, unroutedHost: relayAddress,
 	}}
 	certificate := w.newCertificate(t, slices.Collect(maps.Keys(zone.Hosts)))
-	for _, name := range []string{"HTTPS_PROXY", "HTTP_PROXY", "https_proxy", "http_proxy", "KUBECONFIG", "SUDO_UID"} {
+	for _, name := range []string{"HTTPS_PROXY", "HTTP_PROXY", "https_proxy", "http_proxy", "KUBECONFIG", "SUDO_UID", "AWS_CA_BUNDLE"} {
 		t.Setenv(name, "")
 	}
 	t.Setenv("SSL_CERT_FILE", w.ca)
 	t.Setenv("NODE_EXTRA_CA_CERTS", w.ca)
 	w.pds = testpds.StartReference(t, testpds.Options{
-		Accounts: []string{"alice", "bob", "carol", "dave", "stranger1", "stranger2"}, RateLimits: true, PublicURL: "https://" + pdsHost,
+		Accounts: []string{"alice", "bob", "carol", "dave", "erin", "stranger1", "stranger2"}, RateLimits: true, PublicURL: "https://" + pdsHost,
 	})
 	for _, account := range w.pds.Accounts {
 		zone.Handles[account.Handle] = account.DID
 	}
 	testdns.Start(t, servers+":53", zone)
 	w.serveHTTPS(t, certificate)
+	pebble := testpebble.New(t, testpebble.Options{Address: serverAddress, HTTPPort: 80, HTTPSPort: 443})
+	w.hosts.Store(acmeHost, pebble.Handler)
+	sh(t, `echo "$2" >>"$1"`, w.ca, string(pebble.Root))
 	w.release(t, version)
 	programs := filepath.Join(w.dir, "infra-apiserver_"+version+"_linux_amd64")
 	sh(t, `cd "$1"; (cd release && sha256sum --check --quiet SHA256SUMS); tar -xf release/infra-apiserver_*_linux_amd64.tar.gz; install -D "$2/bin/kubectl" kubectl/kubectl`, w.dir, root)
@@ -175,19 +183,27 @@ func (w *world) newCertificate(t *testing.T, hosts []string) tls.Certificate {
 
 func (w *world) serveHTTPS(t *testing.T, certificate tls.Certificate) {
 	jetstream := testjetstream.Handler(t, w.pds.URL)
-	hosts := map[string]http.Handler{siteHost: http.FileServer(http.Dir(w.site)), jetstreamHost: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+	w.hosts.Store(siteHost, http.FileServer(http.Dir(w.site)))
+	w.hosts.Store(jetstreamHost, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		client, _, _ := net.SplitHostPort(r.RemoteAddr)
 		w.jetstreamClients.Store(client, true)
 		jetstream.ServeHTTP(rw, r)
-	})}
-	for host, backend := range map[string]string{pdsHost: w.pds.URL, "plc.directory": w.pds.PLCURL} {
-		target, err := url.Parse(strings.Replace(backend, "localhost", "127.0.0.1", 1))
-		require.NoError(t, err)
-		hosts[host] = httputil.NewSingleHostReverseProxy(target)
-	}
+	}))
+	w.publish(t, pdsHost, w.pds.URL)
+	w.publish(t, "plc.directory", w.pds.PLCURL)
 	listener, err := tls.Listen("tcp", servers+":443", &tls.Config{Certificates: []tls.Certificate{certificate}})
 	require.NoError(t, err)
-	server := &http.Server{Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) { hosts[r.Host].ServeHTTP(rw, r) })}
+	server := &http.Server{Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		handler, _ := w.hosts.Load(r.Host)
+		handler.(http.Handler).ServeHTTP(rw, r)
+	})}
 	go server.Serve(listener) //nolint:errcheck // it ends with Close
 	t.Cleanup(func() { _ = server.Close() })
+}
+
+// publish serves a server on the loopback interface under a name.
+func (w *world) publish(t *testing.T, host, backend string) {
+	target, err := url.Parse(strings.Replace(backend, "localhost", "127.0.0.1", 1))
+	require.NoError(t, err)
+	w.hosts.Store(host, httputil.NewSingleHostReverseProxy(target))
 }

@@ -85,7 +85,7 @@ func testGit(e env) {
 	git := func(args ...string) []string {
 		return append([]string{
 			"-C", dir, "-c", "user.name=Me", "-c", "user.email=me@example.net",
-			"-c", "http.sslCAInfo=" + e.caddy.CAFile, "-c", "http.curloptResolve=" + link.Host + ":127.0.0.1",
+			"-c", "http.sslCAInfo=" + e.front.caFile, "-c", "http.curloptResolve=" + link.Host + ":127.0.0.1",
 		}, args...)
 	}
 	refusal, err := e.command("git", git("clone", remote("wrong"), ".")...).CombinedOutput()

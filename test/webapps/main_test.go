@@ -1,6 +1,6 @@
 //go:build e2e
 
-// Package webapps uses unmodified web applications in a local guest, through Caddy and private routes.
+// Package webapps uses unmodified web applications in a local guest, through private routes, with and without Caddy.
 // The routes have real domain names, because browsers and applications make exceptions for localhost.
 package webapps
 
@@ -21,6 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testbrowser"
 	"socialweb.computer/infra-apiserver/internal/testutil/testcaddy"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testhttps"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
@@ -37,23 +38,32 @@ func TestApplications(t *testing.T) {
 	e.install(e.path(".cache/webapps"), e.path("test/webapps/node_modules"))
 	web, err := e.dev.Client.SocialwebV1alpha1().Infras().Get(t.Context(), "web", metav1.GetOptions{})
 	require.NoError(t, err)
-	e.caddy = testcaddy.Start(t, strings.Replace(web.Status.GatewayURL, "http://*.localhost", "127.0.0.1", 1))
+	caddy := testcaddy.Start(t, strings.Replace(web.Status.GatewayURL, "http://*.localhost", "127.0.0.1", 1))
+	direct := testhttps.Start(t, e.dev.Config)
 	for name, test := range map[string]func(env){
 		"code-server": testCodeServer, "jupyterlab": testJupyterLab, "vite": testVite, "git": testGit, "service-worker": testServiceWorker,
 	} {
-		t.Run(name, func(t *testing.T) {
-			address, err := testport.Free() // A local guest shares this machine's ports.
-			require.NoError(t, err)
-			test(env{T: t, dev: e.dev, caddy: e.caddy, host: name + ".example.net", port: strings.TrimPrefix(address, "127.0.0.1:")})
-		})
+		for way, front := range map[string]front{"caddy": {port: caddy.Port, caFile: caddy.CAFile}, "direct": {direct.Port, direct.CAFile, direct}} {
+			t.Run(name+"/"+way, func(t *testing.T) {
+				address, err := testport.Free() // A local guest shares this machine's ports.
+				require.NoError(t, err)
+				test(env{T: t, dev: e.dev, front: front, host: name + "-" + way + ".example.net", port: strings.TrimPrefix(address, "127.0.0.1:")})
+			})
+		}
 	}
+}
+
+// front is the server that has the certificates. It is Caddy if direct is nil.
+type front struct {
+	port, caFile string
+	direct       *testhttps.Gateway
 }
 
 // env has a dev server with the guest "web", and the host and port of one application.
 type env struct {
 	*testing.T
 	dev        *testdev.Dev
-	caddy      *testcaddy.Caddy
+	front      front
 	host, port string
 }
 
@@ -113,11 +123,14 @@ func (e env) serve(command string) {
 	})
 }
 
-// link runs a command of the plugin, and adds Caddy's port to the URL that it prints.
+// link runs a command of the plugin, and adds the front's port to the URL that it prints.
 func (e env) link(args ...string) *url.URL {
 	link, err := url.Parse(e.infra(args...))
 	require.NoError(e, err)
-	link.Host = net.JoinHostPort(e.host, e.caddy.Port)
+	link.Host = net.JoinHostPort(e.host, e.front.port)
+	if e.front.direct != nil {
+		e.front.direct.Await(e, e.host)
+	}
 	return link
 }
 
@@ -128,7 +141,7 @@ func (e env) expose(flags ...string) *url.URL {
 // browse opens a link in a browser that resolves the application's name to the loopback address.
 func (e env) browse(link *url.URL) *testbrowser.Page {
 	addRule := fmt.Sprintf(`exec "$0" "${@/#--host-resolver-rules=/--host-resolver-rules=MAP %s 127.0.0.1, }"`, e.host)
-	// With any entry in Hosts, the browser accepts Caddy's certificate.
+	// With any entry in Hosts, the browser accepts any certificate.
 	page := testbrowser.Start(e.T, testbrowser.Options{Prefix: []string{"bash", "-c", addRule}, Hosts: []string{"localhost"}, ThirdParty: true})
 	page.Open(link.String())
 	return page

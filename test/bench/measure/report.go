@@ -30,6 +30,7 @@ const (
 	Recovery    = "Recovery"
 	Notify      = "Notifications"
 	Names       = "HTTPS names"
+	Visitors    = "Visitors"
 	Console     = "Console"
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
