@@ -26,7 +26,7 @@ import (
 )
 
 // NoGateway explains why no route of an installation works.
-const NoGateway = "the installation runs no gateway: run `sudo infra-apiserver standalone setup --https`, or set --gateway-listen on the controller"
+const NoGateway = "the installation runs no gateway: run `sudo infra-apiserver standalone setup --https --start`, or set --gateway-listen on the controller"
 
 // noWorkspaceRoutes explains why no route of a kcp workspace works.
 const noWorkspaceRoutes = "kcp workspaces get no routes, because the gateway serves only the default workspace: " +
@@ -179,7 +179,7 @@ func (d *Deployment) DefaultHost() (string, error) {
 		return "", err
 	}
 	if _, local := d.localGateway(); !local {
-		return "", errors.New("--host is required: specify a name whose DNS record points to the gateway's proxy, such as app.example.net")
+		return "", errors.New("--host is required: specify a name whose DNS record points to the gateway, such as app.example.net")
 	}
 	return d.Name + ".localhost", nil
 }

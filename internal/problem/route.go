@@ -38,7 +38,7 @@ const retried = ". The gateway tries again by itself"
 func OfCertificate(host string, f *v1alpha1.CertificateFailure, now time.Time) *Problem {
 	p := &Problem{
 		Reason: ReasonCertificateMissing, Severity: Critical, Message: fmt.Sprintf("%s has no valid certificate: %s", host, f.Message),
-		Remedy: cmp.Or(certificateRemedies[f.Reason], "Remove the cause"+retried),
+		Remedy: cmp.Or(certificateRemedies[f.Reason], "Check the name's DNS record, and remove the cause"+retried),
 	}
 	if f.ExpiresAt != nil && now.Before(f.ExpiresAt.Time) {
 		p.Reason, p.Severity, p.Deadline = ReasonCertificateExpiring, Warning, f.ExpiresAt.Time

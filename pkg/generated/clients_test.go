@@ -45,6 +45,7 @@ func TestListsHaveMergeRules(t *testing.T) {
 		"EphemeralInfraStatus.conditions":         "map",
 		"AtprotoRepoStatus.conditions":            "map",
 		"AtprotoRepoStatus.notified":              "atomic",
+		"HTTPSStatus.failures":                    "atomic",
 		"RecordBinding.eventSourceRefs":           "atomic",
 		"InfraCollectionSpec.eventSourceRefs":     "atomic",
 		"InfraStatus.requests":                    "map",

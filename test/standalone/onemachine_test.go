@@ -65,6 +65,7 @@ func testOneMachine(t *testing.T, w *world) {
 	require.ErrorContains(t, err, "missing.example.net has no valid certificate: the name has no DNS record")
 	_, err = m.do("kubectl-infra status", "")
 	require.ErrorContains(t, err, "CertificateMissing")
+	require.Contains(t, m.run("kubectl-infra expose"), "the certificate is missing")
 	m.run("kubectl-infra expose --host missing.example.net --remove")
 
 	require.NotContains(t, m.run(`cd blog; echo second version >index.html

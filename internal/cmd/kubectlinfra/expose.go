@@ -195,10 +195,11 @@ func (o *exposeOptions) expose(ctx context.Context, c *client.Client) error {
 	if r.LacksProxy() {
 		note += "\nThe development server serves only names below localhost by itself, so this name requires a DNS record and an HTTPS proxy."
 	}
-	if err := o.printURL(r, fmt.Sprintf("%s leads to port %d of %s. %s", r.URL, r.Port, r.Guest, note), url); err != nil || o.timeout <= 0 {
-		return err
+	note = fmt.Sprintf("%s leads to port %d of %s. %s", r.URL, r.Port, r.Guest, note)
+	if err = o.awaitName(ctx, c, r); err != nil {
+		note = "The route stays, and works as soon as you have removed the cause below. Its address is:"
 	}
-	return o.awaitName(ctx, c, r)
+	return errors.Join(o.printURL(r, note, url), err)
 }
 
 func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client) error {
@@ -235,6 +236,12 @@ func (o *exposeOptions) list(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	_, routes, err := o.selected(ctx, t)
+	repos := readRepos(ctx, c)
+	for i := range routes {
+		if r := &routes[i]; client.CertificateFailure(repos, r.Host) != nil {
+			r.Problems = append(r.Problems, "the certificate is missing or expires soon: see kubectl infra status")
+		}
+	}
 	switch {
 	case err != nil:
 		return err

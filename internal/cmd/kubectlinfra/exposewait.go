@@ -39,32 +39,34 @@ type visitResult struct {
 	err error
 }
 
+// readRepos ignores errors, because a user who may edit routes need not be allowed to read accounts.
+func readRepos(ctx context.Context, c *client.Client) []v1alpha1.AtprotoRepo {
+	list, err := c.FailFast().API.AtprotoRepos().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil
+	}
+	return list.Items
+}
+
 // awaitName waits until a route answers over HTTPS, if the gateway obtains its own certificates.
 func (o *exposeOptions) awaitName(ctx context.Context, c *client.Client, r client.Route) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	read := func() []v1alpha1.AtprotoRepo {
-		list, err := c.FailFast().API.AtprotoRepos().List(ctx, metav1.ListOptions{})
-		if err != nil {
-			return nil // A user who may edit routes need not be allowed to read accounts.
-		}
-		return list.Items
-	}
-	repos := read()
-	if !client.ObtainsCertificates(repos) {
+	repos := readRepos(ctx, c)
+	if o.timeout <= 0 || !client.ObtainsCertificates(repos) {
 		return nil
 	}
 	fmt.Fprintf(o.Err, "Waiting until %s answers.\n", r.Host)
 	w := nameWait{host: r.Host, earlier: client.CertificateFailure(repos, r.Host)}
 	err := wait.PollUntilContextCancel(ctx, namePollInterval, true, func(ctx context.Context) (bool, error) {
-		visit, failure := visitName(ctx, r.URL), client.CertificateFailure(read(), r.Host)
+		visit, failure := visitName(ctx, r.URL), client.CertificateFailure(readRepos(ctx, c), r.Host)
 		return ctx.Err() == nil && w.observe(visit, failure, o.Clock.Now()), nil
 	})
 	switch {
 	case w.cause != nil:
-		return fmt.Errorf("the route exists, but %w", w.cause)
+		return w.cause
 	case err != nil:
-		return fmt.Errorf("the route exists, but %s has not answered: to see why, run: kubectl infra status (%w)", r.Host, err)
+		return fmt.Errorf("%s has not answered: to see why, run: kubectl infra status (%w)", r.Host, err)
 	}
 	fmt.Fprintf(o.Err, "%s answers over HTTPS.\n", r.Host)
 	return nil
@@ -86,7 +88,7 @@ func (w *nameWait) observe(visit visitResult, failure *v1alpha1.CertificateFailu
 		w.cause = nil
 		return true
 	case visit.reach == reachedGateway:
-		w.cause = fmt.Errorf("the service behind %s does not answer (%w): check the port, and run: kubectl infra status", w.host, visit.err)
+		w.cause = fmt.Errorf("the service behind %s does not answer (%w): check the port. For a Compose project, it is the first number in an entry of ports", w.host, visit.err)
 		return true
 	case failure != nil:
 		p := problem.OfCertificate(w.host, failure, now)

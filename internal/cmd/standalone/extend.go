@@ -85,7 +85,7 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 		s.restarted, err = s.offerStart(cmd, "Restart the service now? Its guests keep running.", "restart")
 	}
 	if !s.restarted {
-		fmt.Fprintf(s.out, "\nRestart the service:\n  %s\n", s.serviceCommand("restart"))
+		fmt.Fprintf(s.out, "\nRestart the service%s:\n  %s\n", s.stopFirst(), s.serviceCommand("restart"))
 	}
 	s.printNextSteps(saved, cmp.Or(names.handles[c.Account], c.Account))
 	return err

@@ -60,6 +60,14 @@ func (c *cli) serviceCommand(systemctl string) string {
 	return c.command("")
 }
 
+// stopFirst completes the advice to restart a service that runs in the foreground.
+func (c *cli) stopFirst() string {
+	if c.hasUnit() {
+		return ""
+	}
+	return ", after you have stopped its process"
+}
+
 // logCommand returns the command that shows the end of the service's log. It returns "" if the
 // installation has no systemd unit.
 func (c *cli) logCommand() string {

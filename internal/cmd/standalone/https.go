@@ -34,12 +34,19 @@ func (h *HTTPS) validate(p *problems, directory, email string) {
 	if u, err := url.Parse(h.directory()); err != nil || u.Scheme != "https" || u.Host == "" {
 		p.add("%s %q: must be the URL of an ACME directory, such as %s", directory, h.Directory, certificates.DefaultDirectory)
 	}
-	if address, err := mail.ParseAddress(h.Email); h.Email != "" && (err != nil || address.Address != h.Email) {
-		p.add("%s %q: must be an email address, such as alice@example.com, or empty", email, h.Email)
+	if err := checkEmail(email, h.Email); err != nil {
+		p.add("%v", err)
 	}
 	if secure, plain := h.ports(); secure == plain || min(secure, plain) < 1 || max(secure, plain) > 65535 {
 		p.add("gateway.https.port %d and gateway.https.httpPort %d: must differ, and be from 1 to 65535", secure, plain)
 	}
+}
+
+func checkEmail(setting, value string) error {
+	if address, err := mail.ParseAddress(value); value != "" && (err != nil || address.Address != value) {
+		return fmt.Errorf("%s %q: must be an address such as alice@example.com, or empty", setting, value)
+	}
+	return nil
 }
 
 // open listens at both ports of all IPv4 and IPv6 addresses.
@@ -60,7 +67,7 @@ func listenPublicly(ctx context.Context, port int) (net.Listener, error) {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return nil, fmt.Errorf("another program uses port %d, which HTTPS requires: stop the program that `sudo ss -ltnp sport = %[1]d` shows, "+
-			"or keep it, and put Caddy in front of the gateway as docs/names.md describes", port)
+			"or keep it, and put Caddy in front of the gateway as the manual's page on HTTPS names describes", port)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("this user may not listen at port %d, which HTTPS requires: set up the system's service with sudo, "+
 			"or set net.ipv4.ip_unprivileged_port_start=80 in /etc/sysctl.d", port)
@@ -83,7 +90,10 @@ func (s *setup) chooseHTTPS(ctx context.Context, ask bool) (err error) {
 		s.https, err = s.confirm(ctx, "\nThis machine can give your services HTTPS names at its ports 80 and 443. If you agree, you accept the terms of the\n"+
 			"certificate authority, which by default is Let's Encrypt: https://letsencrypt.org/repository/\nServe HTTPS?")
 		if s.https && s.acme.Email == "" {
-			s.acme.Email, err = s.ask(ctx, "Email address for the certificate authority (empty for none): ")
+			err = s.insist(ctx, true, func() (err error) {
+				s.acme.Email, err = s.ask(ctx, "Email address for the certificate authority (empty for none): ")
+				return cmp.Or(err, checkEmail("email address", s.acme.Email))
+			})
 		}
 	}
 	if !s.https || err != nil {

@@ -4,13 +4,17 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -73,4 +77,24 @@ func TestATakenHTTPSPortIsAProblem(t *testing.T) {
 	m.edit(https, "")
 	m.start()
 	require.Nil(t, reported())
+}
+
+func TestSetupAsksAgainAfterASlip(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	keyboard, terminal, err := pty.Open()
+	require.NoError(t, err)
+	t.Cleanup(func() { _, _ = keyboard.Close(), terminal.Close() })
+	backups := filepath.Join(t.TempDir(), "backups")
+	_, err = keyboard.WriteString(strings.Join([]string{"htps://bucket", backups, "topic", "", "wrong", m.pds.Accounts[0].Password, "yse", "n", ""}, "\n"))
+	require.NoError(t, err)
+	var out testbinary.Buffer
+	cmd := m.cli().newCommand()
+	cmd.SetArgs([]string{"setup", m.did(), "--request", "--config", m.config, "--data-dir", m.data, "--port", m.port, "--plc-url", m.pds.PLCURL, "--allow-private-addresses"})
+	cmd.SetIn(terminal)
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	require.NoError(t, cmd.ExecuteContext(t.Context()))
+	require.Regexp(t, `(?s)must start with https://.*notifications is invalid.*refused the password.*Answer y or n.*Start the service:`, out.String())
+	require.Contains(t, m.read(m.config), "backupDir: "+backups)
 }

@@ -33,6 +33,20 @@ func (s *setup) confirm(ctx context.Context, question string) (bool, error) {
 	}
 }
 
+// maxAttempts limits how often a question is asked.
+const maxAttempts = 3
+
+// insist repeats a step whose input comes from a question, so that one slip does not discard the other answers.
+func (s *setup) insist(ctx context.Context, asks bool, step func() error) error {
+	for attempt := 1; ; attempt++ {
+		err := step()
+		if err == nil || !asks || !prompt.IsTerminal(s.in) || attempt == maxAttempts || ctx.Err() != nil {
+			return err
+		}
+		s.line("Error", "%v", err)
+	}
+}
+
 // chooseRoles asks for the account of a new installation, and offers to rent from itself if no flag names a role.
 func (s *setup) chooseRoles(ctx context.Context, account string) (_ string, err error) {
 	if !s.root || exists(s.configPath()) {

@@ -134,7 +134,7 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err := s.chooseBackups(ctx); err != nil {
 		return err
 	}
-	if err := s.chooseReceiver(ctx, true); err != nil {
+	if err := s.insist(ctx, s.notifyFile == "", func() error { return s.chooseReceiver(ctx, true) }); err != nil {
 		return err
 	}
 	document, err := toNode(c)
@@ -146,7 +146,11 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err != nil {
 		return err
 	}
-	secrets, err := s.login(cmd, s.cli, c)
+	var secrets map[string][]byte
+	err = s.insist(ctx, s.loginOptions == loginOptions{}, func() (err error) {
+		secrets, err = s.login(cmd, s.cli, c)
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -53,8 +53,13 @@ func (l *backupLocation) save(c *Config) error {
 }
 
 // chooseBackups asks for the storage unless a flag names it, and tests it.
-func (s *setup) chooseBackups(ctx context.Context) (err error) {
-	if s.backups == "" && s.request {
+func (s *setup) chooseBackups(ctx context.Context) error {
+	asks := s.backups == "" && s.request
+	return s.insist(ctx, asks, func() error { return s.tryBackups(ctx, asks) })
+}
+
+func (s *setup) tryBackups(ctx context.Context, asks bool) (err error) {
+	if s.location = nil; asks {
 		s.backups, err = s.ask(ctx, "\nBackups outlive this machine only in an S3 bucket or on another machine's disk.\n"+
 			"URL or directory for backups (empty for this machine's disk): ")
 	}
@@ -105,6 +110,9 @@ func (s *setup) readBucket(ctx context.Context) (b backupcontroller.Bucket, err 
 	}
 	if strings.HasPrefix(b.URL, "//") {
 		return b, errors.New("an s3:// URL names no server: use one such as https://s3.example.net/bucket")
+	}
+	if !strings.HasPrefix(b.URL, "https://") && !strings.HasPrefix(b.URL, "http://") && strings.Contains(b.URL, "://") {
+		return b, errors.New("the URL must start with https://, as in https://s3.example.net/bucket")
 	}
 	if os.Getenv("AWS_SESSION_TOKEN") != "" {
 		return b, errors.New("AWS_SESSION_TOKEN is set, but the service requires keys that do not expire: unset the AWS variables, or set other keys")
