@@ -86,7 +86,7 @@ func startWith(t *testing.T, configure func(*Gateway), trusted ...string) *world
 		return client.Dial(ctx, client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: signer})
 	}, proxies, DefaultLimits())
 	require.NoError(t, err)
-	w.gateway.clock, w.gateway.holdTimeout = w.clock, time.Second
+	w.gateway.clock, w.gateway.holdTimeout, w.gateway.drainTimeout = w.clock, time.Second, 0
 	configure(w.gateway)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -34,6 +34,8 @@ import (
 const (
 	// sweepInterval is how often the open streams are checked for expired links.
 	sweepInterval = time.Second
+	// drainTimeout is the time in which a request can finish in a guest that is being replaced.
+	drainTimeout = 10 * time.Second
 	// shutdownGrace is the time in which open requests can finish when the gateway stops.
 	shutdownGrace = 2 * time.Second
 )
@@ -72,7 +74,7 @@ type Gateway struct {
 	login     loginFunc
 	clock     clock.PassiveClock
 	// Tests replace these durations.
-	loginTimeout, turnLength, holdTimeout time.Duration
+	loginTimeout, turnLength, holdTimeout, drainTimeout time.Duration
 	// logins owns the goroutines of the SSH connections and of the probes.
 	logins sync.WaitGroup
 
@@ -119,7 +121,7 @@ func newGateway(deploymentSource, contractSource versioned.Interface, login logi
 		},
 		factories: []framework.InformerFactory{deployments, contracts}, runner: framework.NewRunner[key]("infra_gateway", 1, clock.RealClock{}),
 		trusted: trusted, login: login, clock: clock.RealClock{}, streams: map[*stream]*list.Element{}, guests: map[guestKey]*guest{},
-		limits: limits, loginTimeout: proxy.ConnectTimeout, turnLength: turnLength, holdTimeout: holdTimeout,
+		limits: limits, loginTimeout: proxy.ConnectTimeout, turnLength: turnLength, holdTimeout: holdTimeout, drainTimeout: drainTimeout,
 		services: map[serviceKey]*service{},
 	}
 	g.lobby = g.newGuest(context.Background(), &v1alpha1.ComputeContract{})
@@ -180,6 +182,19 @@ type stream struct {
 	guest  *guest
 	site   *site
 	cancel context.CancelCauseFunc
+	// drainBy is set while another guest takes over from the stream's guest.
+	drainBy time.Time
+}
+
+// mayFinish reports whether a stream may stay with its guest, given the contract that serves now, which can be nil.
+// A service can still answer while it shuts down for a move, but a WebSocket should reconnect at once.
+func (s *stream) mayFinish(serving *v1alpha1.ComputeContract, timeout time.Duration) bool {
+	if serving != nil && keyOf(serving) == s.guest.key {
+		s.drainBy = time.Time{}
+		return true
+	}
+	s.drainBy = cmp.Or(s.drainBy, time.Now().Add(timeout))
+	return !s.upgrade && time.Now().Before(s.drainBy)
 }
 
 // open admits a request and registers its stream. It holds the lock while it reads the caches, so the
@@ -196,7 +211,7 @@ func (g *Gateway) open(ctx context.Context, s *stream) (*outage, *proxy.Error) {
 	case g.guests == nil:
 		return nil, errNotReady
 	}
-	s.route = route
+	s.route, s.drainBy = route, time.Time{}
 	down := g.outageOf(ctx, s.service(), contract)
 	switch {
 	case down != nil:
@@ -240,14 +255,14 @@ func (g *Gateway) sweep(context.Context, key) (requeueAt time.Time, err error) {
 	for s := range g.streams {
 		if contract, route, refusal := g.routes.resolve(s.visit, now); refusal != nil {
 			g.end(s, refusal)
-		} else if route.Port != s.route.Port || s.guest != g.lobby && (contract == nil || keyOf(contract) != s.guest.key) {
+		} else if route.Port != s.route.Port || s.guest != g.lobby && !s.mayFinish(contract, g.drainTimeout) {
 			g.end(s, errNoGuest)
 		}
 	}
 	g.forgetUnrouted()
 	for k, guest := range g.guests {
 		for host, site := range guest.sites {
-			if contract := g.routes.guestFor(host); contract == nil || keyOf(contract) != k {
+			if contract := g.routes.guestFor(host); site.idle() && (contract == nil || keyOf(contract) != k) {
 				site.proxy.Close()
 				delete(guest.sites, host)
 			}

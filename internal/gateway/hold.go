@@ -150,7 +150,7 @@ func (g *Gateway) forgetUnrouted() {
 		_, route, refusal := g.routes.find(k.host)
 		return refusal != nil || route.Contract != k.contract || route.Port != k.port
 	})
-	maps.DeleteFunc(g.lobby.sites, func(_ string, s *site) bool { return s.recent.Len()+s.lasting.Len() == 0 })
+	maps.DeleteFunc(g.lobby.sites, func(_ string, s *site) bool { return s.idle() })
 }
 
 // delivery decides whether a request is repeated. It implements [proxy.Observer].

@@ -39,7 +39,8 @@ func (s *restartable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.down.Load() || r.URL.Path == "/crash" {
 		panic(http.ErrAbortHandler)
 	}
-	_, _ = io.Copy(w, r.Body)
+	body, _ := io.ReadAll(r.Body)
+	_, _ = w.Write(body)
 }
 
 // listen serves at the same address again.
@@ -67,7 +68,7 @@ func startRestartable(t *testing.T, configure func(*Gateway)) (*world, *restarta
 	return w, s
 }
 
-func patient(g *Gateway) { g.holdTimeout = testwait.Timeout }
+func patient(g *Gateway) { g.holdTimeout, g.drainTimeout = testwait.Timeout, testwait.Timeout }
 
 func (w *world) post(path string, headers ...string) net.Conn {
 	conn := w.send("POST "+host+path, append(headers, header, "Content-Length: 4")...)
@@ -151,7 +152,15 @@ func TestRequestsWaitForAMove(t *testing.T) {
 		d, _, _ := w.gateway.routes.find(host)
 		assert.NotEmpty(c, d.Status.Replacements)
 	})
+	inFlight := w.send("POST "+host+"/in-flight", header, "Content-Length: 4")
+	w.awaitStreams(1)
+	socket := w.send("GET "+host+"/", append([]string{header, "Content-Length: 1"}, upgrade...)...)
+	w.awaitStreams(2)
 	w.editGuest("web", func(c *v1alpha1.ComputeContract) { c.Spec.DataRole = v1alpha1.DataFenced })
+	w.closed(socket)
+	_, err := io.WriteString(inFlight, "body")
+	require.NoError(t, err)
+	w.echoed(inFlight)
 	w.eventually(func(c *assert.CollectT) { assert.Nil(c, w.gateway.routes.guestFor(host)) })
 	write := w.post("/write")
 	w.awaitHeld(1)

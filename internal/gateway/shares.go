@@ -25,6 +25,8 @@ type site struct {
 	recent, lasting list.List
 }
 
+func (s *site) idle() bool { return s.recent.Len()+s.lasting.Len() == 0 }
+
 // makeRoom ends a stream in the largest share of the busiest guest. It returns false instead if that
 // share is the one that needs the room. No share can therefore starve a smaller one.
 func (g *Gateway) makeRoom(forGuest *guest, forShare *list.List) bool {

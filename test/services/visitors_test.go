@@ -5,8 +5,10 @@ package services
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -52,23 +54,31 @@ func BenchmarkVisitors(b *testing.B) {
 // visitDuring sends ten requests a second without waiting for their responses. Every other one creates a category, which
 // Miniflux would refuse as a duplicate if it arrived twice.
 func (m *ownMachine) visitDuring(b *testing.B, change func()) (sent, failed int) {
+	var key struct{ Token string } // With a password, Miniflux would spend most of its CPU time on bcrypt.
 	visit := func(method, path, body string) error {
 		request, err := http.NewRequestWithContext(b.Context(), method, "http://"+m.gateway+path, strings.NewReader(body))
 		if err != nil {
 			return err
 		}
 		request.Host = projectHost
-		request.SetBasicAuth("admin", projectPassword)
+		if request.Header.Set("X-Auth-Token", key.Token); key.Token == "" {
+			request.SetBasicAuth("admin", projectPassword)
+		}
 		response, err := http.DefaultTransport.RoundTrip(request)
 		if err != nil {
 			return err
 		}
-		if response.StatusCode >= http.StatusMultipleChoices {
-			err = errors.New(response.Status)
+		if key.Token == "" && response.StatusCode == http.StatusCreated {
+			err = json.NewDecoder(response.Body).Decode(&key)
+		} else if response.StatusCode >= http.StatusMultipleChoices {
+			page, _ := io.ReadAll(response.Body) // It only explains the failure.
+			err = fmt.Errorf("%s: %q", response.Status, page)
 		}
 		return errors.Join(err, response.Body.Close())
 	}
-	eventually(b, "the route", func() error { return visit(http.MethodGet, "/healthcheck", "") })
+	eventually(b, "the route", func() error {
+		return visit(http.MethodPost, "/v1/api-keys", fmt.Sprintf(`{"description": %q}`, rand.Text()))
+	})
 	ctx, stop := context.WithCancel(b.Context())
 	var visitors sync.WaitGroup
 	var failures atomic.Int32
@@ -79,9 +89,10 @@ func (m *ownMachine) visitDuring(b *testing.B, change func()) (sent, failed int)
 				method, path, body = http.MethodPost, "/v1/categories", fmt.Sprintf(`{"title": %q}`, rand.Text())
 			}
 			visitors.Go(func() {
+				begin := time.Now()
 				if err := visit(method, path, body); err != nil {
 					failures.Add(1)
-					b.Log(time.Now().Format(time.TimeOnly), method, err)
+					b.Log(begin.Format(time.StampMilli), method, time.Since(begin), err)
 				}
 			})
 		}
