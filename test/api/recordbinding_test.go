@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
@@ -254,13 +255,12 @@ func TestDryRunOfBindings(t *testing.T) {
 		name, record string
 		status       int
 	}{
-		"no such AtprotoRepo": {"v", `"record":{"repoRef":{"name":"none"}},`, http.StatusUnprocessableEntity},
-		"no such record":      {"y", `"record":{"repoRef":{"name":"main"},"uri":"` + uri("none") + `"},`, http.StatusUnprocessableEntity},
-		"another account":     {"z", `"record":{"repoRef":{"name":"main"},"uri":"at://did:web:a.example/` + infraCollection + `/x"},`, http.StatusUnprocessableEntity},
-		"served already":      {"w", `"record":{"repoRef":{"name":"main"},"uri":"` + uri("served") + `"},`, http.StatusUnprocessableEntity},
-		"a detached record":   {"kept", "", http.StatusConflict},
-		"a new record":        {"x", "", http.StatusCreated},
-		"an existing name":    {"served", "", http.StatusConflict},
+		"no such record":    {"y", `"record":{"repoRef":{"name":"main"},"uri":"` + uri("none") + `"},`, http.StatusUnprocessableEntity},
+		"another account":   {"z", `"record":{"repoRef":{"name":"main"},"uri":"at://did:web:a.example/` + infraCollection + `/x"},`, http.StatusUnprocessableEntity},
+		"served already":    {"w", `"record":{"repoRef":{"name":"main"},"uri":"` + uri("served") + `"},`, http.StatusUnprocessableEntity},
+		"a detached record": {"kept", "", http.StatusConflict},
+		"a new record":      {"x", "", http.StatusCreated},
+		"an existing name":  {"served", "", http.StatusConflict},
 	} {
 		dry := e.do(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: infraJSON(c.name, c.record)})
 		actual := e.do(t, request{method: http.MethodPost, path: infras, body: infraJSON(c.name, c.record)})
@@ -268,6 +268,13 @@ func TestDryRunOfBindings(t *testing.T) {
 			t.Errorf("%s: dry run = %d %s, write = %d %s, want both to match the table", name, dry.status, dry.failure.Message, actual.status, actual.failure.Message)
 		}
 	}
+	// The same Flux Kustomization can contain the AtprotoRepo.
+	early := infraJSON("v", `"record":{"repoRef":{"name":"none"}},`)
+	dry := e.do(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: early})
+	require.Equal(t, http.StatusCreated, dry.status)
+	require.Contains(t, strings.Join(dry.header.Values("Warning"), "\n"), "no such AtprotoRepo")
+	require.Equal(t, http.StatusUnprocessableEntity, e.do(t, request{method: http.MethodPost, path: infras, body: early}).status)
+
 	e.setRepo(t, func(s *v1alpha1.AtprotoRepoSpec) { s.Access = v1alpha1.AccessRead })
 	// A patch can still succeed at first. Each attempt uses another value, because a patch that changes nothing is allowed.
 	attempt := 0

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apiserver/pkg/warning"
 
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
@@ -99,9 +100,13 @@ func (s *Store) Rehearse(ctx context.Context, key string, obj, old runtime.Objec
 	return s.fail(err, ref)
 }
 
-// dryRunBinding returns the error that creating or binding the object would return.
+// dryRunBinding returns the error that creating or binding the object would return. A missing AtprotoRepo is only a warning.
 func (s *Store) dryRunBinding(ctx context.Context, ref objectdb.Ref, obj runtime.Object) error {
 	m, uri, follow, err := s.bind(ctx, ref, obj)
+	if errors.Is(err, ErrNoSuchRepo) { // Flux creates none of its objects unless the dry runs of all have passed.
+		warning.AddWarning(ctx, "", fmt.Sprintf("%v; the write fails until that AtprotoRepo is ready", err))
+		return nil
+	}
 	if err != nil || m == nil {
 		return err
 	}
