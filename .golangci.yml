@@ -112,6 +112,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces
             - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/storage/election
+            - socialweb.computer/infra-apiserver/internal/storage/explicit
             - socialweb.computer/infra-apiserver/internal/storage/repostore
             - socialweb.computer/infra-apiserver/internal/storage/watchresume
             - socialweb.computer/infra-apiserver/internal/telemetry

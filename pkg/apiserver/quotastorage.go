@@ -19,6 +19,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/server/filters"
+	"socialweb.computer/infra-apiserver/internal/storage/explicit"
 	"socialweb.computer/infra-apiserver/internal/storage/quota"
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
@@ -42,7 +43,7 @@ func withinQuota(inner generic.StorageDecorator, u *quota.Tracker) generic.Stora
 }
 
 type quotaStorage struct {
-	storage.Interface
+	explicit.Interface
 	usage    *quota.Tracker
 	codec    runtime.Codec
 	resource schema.GroupResource

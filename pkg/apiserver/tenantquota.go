@@ -15,6 +15,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/value/encrypt/identity"
 	"k8s.io/client-go/tools/cache"
 
+	"socialweb.computer/infra-apiserver/internal/storage/explicit"
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/tenantquota"
 )
 
@@ -52,7 +53,7 @@ func withQuotas(inner generic.StorageDecorator, etcd *clientv3.Client) generic.S
 // second storage can include a TenantQuota in the write's transaction. All other calls go to the
 // embedded storage.
 type quotaWrites struct {
-	storage.Interface
+	explicit.Interface
 	writes storage.Interface
 }
 

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/apiserver/pkg/warning"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/storage/explicit"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
@@ -174,7 +174,7 @@ func (m *mount) catchUpFrom(ctx context.Context, c catchUpSource, rev string) bo
 // except that GetCurrentResourceVersion runs the barrier. The reflector's list and watch requests
 // do not contact a PDS. The cache's readiness therefore does not depend on any repository.
 type cacheStorage struct {
-	storage.Interface
+	explicit.Interface
 	hub *Hub
 }
 

@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/storage/explicit"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 	"socialweb.computer/infra-apiserver/internal/storage/watchresume"
@@ -96,14 +97,14 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, DryRunner), se
 
 // dryRunStorage is a storage that also evaluates dry runs.
 type dryRunStorage struct {
-	storage.Interface
+	explicit.Interface
 	DryRunner
 }
 
 // pagedStorage makes a Cacher load its initial state with a paginated list instead of a watch list.
 // A watch list collects objects by namespace and name, so objects with the same name in different
 // workspaces would overwrite each other.
-type pagedStorage struct{ storage.Interface }
+type pagedStorage struct{ explicit.Interface }
 
 // IsWatchListSemanticsUnSupported is the method that client-go's watchlist package checks for.
 func (pagedStorage) IsWatchListSemanticsUnSupported() bool { return true }
@@ -144,7 +145,7 @@ const etcdReadTimeout = 10 * time.Second
 var errNoEtcd = errors.New("etcd is not responding")
 
 // timeoutStorage is a storage whose small reads time out if etcd is unavailable.
-type timeoutStorage struct{ storage.Interface }
+type timeoutStorage struct{ explicit.Interface }
 
 // Get implements storage.Interface.
 func (a timeoutStorage) Get(ctx context.Context, key string, opts storage.GetOptions, out runtime.Object) error {

@@ -6,13 +6,15 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/apiserver/pkg/storage/cacher/delegator"
+
+	"socialweb.computer/infra-apiserver/internal/storage/explicit"
 )
 
 // oldEtcdStorage bypasses the cache for a list at a given revision, if etcd cannot report the progress
 // of a watch on request (before 3.4.31 and 3.5.13). The cache of an idle resource would not reach that
 // revision.
 type oldEtcdStorage struct {
-	storage.Interface
+	explicit.Interface
 	uncached storage.Interface
 }
 

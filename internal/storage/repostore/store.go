@@ -13,6 +13,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/value"
 	"k8s.io/utils/lru"
 
+	"socialweb.computer/infra-apiserver/internal/storage/explicit"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
@@ -24,7 +25,7 @@ type RecordMapper = mapping.Mapper
 // Store is the storage for one record-backed kind. The embedded upstream store handles everything that
 // needs no repository, such as watches, lists at a revision and statistics.
 type Store struct {
-	storage.Interface // the upstream etcd3 store over the same views
+	explicit.Interface // the upstream etcd3 store over the same views
 
 	hub       *Hub
 	mapper    mapping.Mapper
