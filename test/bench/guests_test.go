@@ -77,32 +77,42 @@ func BenchmarkGuests(b *testing.B) {
 		Where: "five record commits and their proofs; status writes for the contract, deployment and guest; starting the guest",
 	})
 
-	begin, cpu := time.Now(), e.cpu(b)
+	begin, cpu, total := time.Now(), e.cpu(b), machineCPU(b)
 	if err := errors.Join(e.contracts(b.Context(), "many", manyGuests), e.held(b.Context(), "many", manyGuests)); err != nil {
 		b.Fatal(err)
 	}
 	took := time.Since(begin)
+	cpu, total = (e.cpu(b)-cpu)/manyGuests, (machineCPU(b)-total)/manyGuests
 	row(measure.Row{
 		What: fmt.Sprintf("%d contracts requested at once, until all are held", manyGuests), Ours: measure.Round(took).String(), Theirs: "one: " + held.String(),
 		Ratio: took.Seconds() / held.Median().Seconds(), Goal: measure.NearFloor(held.Median(), busy.Mean()*manyGuests/time.Duration(runtime.NumCPU())),
 		Where: "the floor is the whole machine's CPU time for one contract, times the contracts, divided by the cores",
 	})
-	row(measure.Row{What: "CPU time of the server, its controllers and the embedded PDS per contract in that burst", Ours: measure.Round((e.cpu(b) - cpu) / manyGuests).String(), Theirs: "—", Goal: "—"})
+	row(measure.Row{What: "CPU time of the server, its controllers and the embedded PDS per contract in that burst", Ours: measure.Round(cpu).String(), Theirs: "—", Goal: "—"})
 	if err := e.allow(b.Context(), 2*heldGuests); err != nil {
 		b.Fatal(err)
 	}
-	begin = time.Now()
+	begin, burstCPU, burstTotal := time.Now(), e.cpu(b), machineCPU(b)
 	if err := each(heldGuests/manyGuests, func(name string) error {
 		return errors.Join(e.contracts(b.Context(), name, manyGuests), e.held(b.Context(), name, manyGuests))
 	}); err != nil {
 		b.Fatal(err)
 	}
 	perContract := time.Since(begin) / heldGuests
+	burstCPU, burstTotal = (e.cpu(b)-burstCPU)/heldGuests, (machineCPU(b)-burstTotal)/heldGuests
 	row(measure.Row{
 		What: fmt.Sprintf("%d contracts requested at once, per contract", heldGuests), Ours: measure.Round(perContract).String(),
 		Theirs: fmt.Sprintf("of %d: %s", manyGuests, measure.Round(took/manyGuests)), Ratio: perContract.Seconds() / (took / manyGuests).Seconds(), Goal: "≤ 1.25",
 		Where: "a deeper repository tree, and the bidder's scans of its guests; the batches of progress and peer lists grow with the burst",
 	})
+	compareCPU := func(whose string, among1000, among100 time.Duration) {
+		row(measure.Row{
+			What: fmt.Sprintf("CPU time of %s per contract among %d", whose, heldGuests), Ours: measure.Round(among1000).String(),
+			Theirs: fmt.Sprintf("among %d: %s", manyGuests, measure.Round(among100)), Ratio: among1000.Seconds() / among100.Seconds(), Goal: "≤ 1.25",
+		})
+	}
+	compareCPU("the server", burstCPU, cpu)
+	compareCPU("the guests and the kernel", burstTotal-burstCPU, total-cpu)
 	time.Sleep(backoffTime)
 	settled := e.idle(b)
 	share := (settled.cpu - idle.cpu).Seconds() / restTime.Seconds()
