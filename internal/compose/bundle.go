@@ -155,6 +155,9 @@ func compress(entries []entry) ([]byte, error) {
 	return archive.Bytes(), err
 }
 
+// Builds reports whether a service of an opened bundle runs a built image.
+func (b *Bundle) Builds() bool { return len(b.pulled) < len(b.running) }
+
 // WithPull returns the same project with another value of Settings.Pull, and with this release's script.
 func (b *Bundle) WithPull(token string) (*Bundle, error) {
 	changed := &Bundle{manifest: b.manifest}

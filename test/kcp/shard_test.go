@@ -31,8 +31,9 @@ const (
 )
 
 // shard simulates a kcp shard. A shard sends all requests over one connection, whichever
-// user or workspace they come from. It authenticates with a client certificate. kcp removes the
-// Authorization, Impersonate-* and X-Remote-* headers from those requests.
+// user or workspace they come from. It authenticates with a client certificate. kcp v0.32 removes the
+// Authorization, Impersonate-* and X-Remote-* headers from those requests. Later versions name the caller in
+// X-Remote-* headers (kcp-dev/kcp#4310), so a test can add them to a request.
 type shard struct {
 	server string // https://HOST:PORT
 	host   string // the Host header, or empty for the server's own address

@@ -13,7 +13,7 @@ import (
 // Each kustomization in the docs must build without errors, and must have its documented effect.
 func TestKustomizationsOfTheDocs(t *testing.T) {
 	var doc []byte
-	for _, name := range []string{"deploy.md", "reference/cluster.md"} {
+	for _, name := range []string{"cluster-setup.md", "reference/cluster.md"} {
 		page, err := os.ReadFile("../../../docs/" + name)
 		if err != nil {
 			t.Fatal(err)

@@ -45,7 +45,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 		Long: "Create or update a guest from a Docker Compose project. The files and the default NAME are found as docker compose finds them. " +
 			"The project goes into the Secret NAME-compose, and the Infra NAME runs it with backups and a check.\n\n" +
 			"An update pulls or builds the images in the guest, shows its plan, takes a backup, and only then changes anything. " +
-			"Images stay pinned until you change their references or use --pull. " +
+			"Pulled images stay pinned until you change their references or use --pull. A build uses the current base images. " +
 			"If a flag for the guest, the profiles, the builds, the registry or the mounts is omitted, it keeps its value. A new size, host or port moves the project " +
 			"to a new guest after the update.\n\nIf you press Ctrl-C or --timeout expires, an update that has begun continues.",
 		Example: "  kubectl infra deploy\n  kubectl infra deploy blog -f compose.yaml -f compose.prod.yaml --env-file prod.env --memory 2Gi\n" +
@@ -57,7 +57,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), o.timeout)
 			defer cancel()
-			r := &deployment{deployOptions: o, cmd: cmd, factory: f, steps: o.progress(s)}
+			r := &deployRun{deployOptions: o, cmd: cmd, factory: f, steps: o.progress(s)}
 			err := r.run(ctx)
 			r.steps.show("")
 			switch {
@@ -114,8 +114,8 @@ func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
 	return o.checkTimeout(cmd)
 }
 
-// deployment is one run of `kubectl infra deploy`.
-type deployment struct {
+// deployRun is one run of `kubectl infra deploy`.
+type deployRun struct {
 	*deployOptions
 	cmd     *cobra.Command
 	factory *factory
@@ -140,7 +140,7 @@ type deployment struct {
 	losesVariables  bool
 }
 
-func (r *deployment) run(ctx context.Context) error {
+func (r *deployRun) run(ctx context.Context) error {
 	if err := r.load(ctx); err != nil {
 		return err
 	}
@@ -167,16 +167,16 @@ func (r *deployment) run(ctx context.Context) error {
 	return r.apply(ctx, wanted)
 }
 
-func (r *deployment) warn(format string, args ...any) {
+func (r *deployRun) warn(format string, args ...any) {
 	r.steps.show("")
 	fmt.Fprintf(r.Err, "Warning: "+format+"\n", args...)
 }
 
 // args returns the arguments that name the project in a suggested command.
-func (r *deployment) args() string { return r.Name + repeatFlags(r.cmd.Flags(), serverFlags...) }
+func (r *deployRun) args() string { return r.Name + repeatFlags(r.cmd.Flags(), serverFlags...) }
 
 // load reads the local files and the project's objects.
-func (r *deployment) load(ctx context.Context) (err error) {
+func (r *deployRun) load(ctx context.Context) (err error) {
 	if r.rollback && r.Name != "" {
 		return r.connect(ctx) // The local files may be broken or absent.
 	}
@@ -214,7 +214,7 @@ func (r *deployment) load(ctx context.Context) (err error) {
 }
 
 // connect reads the project's objects. A client dry run also works without them.
-func (r *deployment) connect(ctx context.Context) error {
+func (r *deployRun) connect(ctx context.Context) error {
 	namespace, _, _ := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(r.factory.rules(), &r.factory.overrides).Namespace() // The client reports errors.
 	namespace = cmp.Or(namespace, metav1.NamespaceDefault)
 	defer r.factory.reportSlowServer()()
@@ -248,7 +248,7 @@ func (r *deployment) connect(ctx context.Context) error {
 }
 
 // pack determines the data of the Secret.
-func (r *deployment) pack(ctx context.Context) error {
+func (r *deployRun) pack(ctx context.Context) error {
 	for _, name := range []string{"registry-auth", "build", "skip-mount", "profile", "env-file"} {
 		if r.project == nil && !r.rollback && r.cmd.Flags().Changed(name) {
 			return fmt.Errorf("--%s requires the project's files, but %w", name, compose.ErrNoFile)
@@ -269,6 +269,9 @@ func (r *deployment) pack(ctx context.Context) error {
 	if !r.pull {
 		return nil
 	}
+	if r.project == nil && bundle.Builds() {
+		r.warn("the built images keep their base images, because a build requires the project's directory")
+	}
 	r.update.OnlyPull = r.stored.Has(r.update.Secret)
 	if bundle, err = bundle.WithPull(rand.Text()); err != nil {
 		return err
@@ -278,7 +281,7 @@ func (r *deployment) pack(ctx context.Context) error {
 }
 
 // bundle returns the revision to deploy, with the pins of the deployed one.
-func (r *deployment) bundle(ctx context.Context) (*compose.Bundle, error) {
+func (r *deployRun) bundle(ctx context.Context) (*compose.Bundle, error) {
 	if r.rollback {
 		archive, backup, err := r.update.Previous(ctx)
 		if err != nil {
@@ -307,7 +310,7 @@ func (r *deployment) bundle(ctx context.Context) (*compose.Bundle, error) {
 }
 
 // checkSuccessor refuses a project that would probably replace the deployed one by mistake.
-func (r *deployment) checkSuccessor(old *compose.Bundle) error {
+func (r *deployRun) checkSuccessor(old *compose.Bundle) error {
 	list := func(names []string) string {
 		return printable.Line(printable.Truncate(strings.Join(names, ", "), 1000))
 	}
@@ -325,7 +328,7 @@ func (r *deployment) checkSuccessor(old *compose.Bundle) error {
 	return nil
 }
 
-func (r *deployment) readCredentials(ctx context.Context) (none project.Credentials, _ error) {
+func (r *deployRun) readCredentials(ctx context.Context) (none project.Credentials, _ error) {
 	switch {
 	case r.registryAuth == "":
 		return none, nil

@@ -22,7 +22,7 @@ import (
 var projectCheck = v1alpha1.Check{Exec: &v1alpha1.ExecCheck{Command: []string{project.Program, "check"}}, PeriodSeconds: 15, TimeoutSeconds: 30}
 
 // infra returns the project's Infra with the changes that the flags and the project ask for.
-func (r *deployment) infra(ctx context.Context) (*client.Deployment, error) {
+func (r *deployRun) infra(ctx context.Context) (*client.Deployment, error) {
 	if i := slices.IndexFunc(r.ports, func(port string) bool { return strings.Contains(port, ":") }); i >= 0 {
 		return nil, usage(r.cmd, "invalid --port %q: specify only the port that the service publishes, which is 8080 in \"8080:80\"", r.ports[i])
 	}
@@ -61,7 +61,7 @@ func (r *deployment) infra(ctx context.Context) (*client.Deployment, error) {
 	return d, nil
 }
 
-func (r *deployment) newInfra(ctx context.Context, guest client.GuestOptions, ports []v1alpha1.ContractPort) (*client.Deployment, error) {
+func (r *deployRun) newInfra(ctx context.Context, guest client.GuestOptions, ports []v1alpha1.ContractPort) (*client.Deployment, error) {
 	guest.UserData, guest.ReadyTimeout = compose.UserData, 0
 	o := &client.LastingOptions{
 		GuestOptions: guest, Name: r.Name, Ports: ports, Checks: []v1alpha1.Check{projectCheck}, Secret: &r.stored.SecretRef, Prepare: compose.Prepare,
@@ -86,7 +86,7 @@ func (r *deployment) newInfra(ctx context.Context, guest client.GuestOptions, po
 }
 
 // warnOfUnusedPorts names the routes and the public ports that lead to no service.
-func (r *deployment) warnOfUnusedPorts(d *client.Deployment) {
+func (r *deployRun) warnOfUnusedPorts(d *client.Deployment) {
 	if r.project == nil || r.project.UsesHostNetwork {
 		return
 	}
@@ -103,7 +103,7 @@ func (r *deployment) warnOfUnusedPorts(d *client.Deployment) {
 }
 
 // checkHosts returns an error if all the hosts that it can find offer only processes.
-func (r *deployment) checkHosts(ctx context.Context, bidders []string) error {
+func (r *deployRun) checkHosts(ctx context.Context, bidders []string) error {
 	search := &client.OfferSearch{Known: bidders}
 	if search.ReadCluster(ctx, r.client, r.options.Contracts) != nil {
 		return nil //nolint:nilerr // an unsuitable guest also reports that it is
@@ -118,7 +118,7 @@ func (r *deployment) checkHosts(ctx context.Context, bidders []string) error {
 }
 
 // preview prints the result of a dry run.
-func (r *deployment) preview(ctx context.Context, wanted *client.Deployment) (err error) {
+func (r *deployRun) preview(ctx context.Context, wanted *client.Deployment) (err error) {
 	if r.dryRun == dryRunServer {
 		r.options.DryRun = string(dryRunServer)
 		if r.stored.Infra == nil {
@@ -169,7 +169,7 @@ func (r *deployment) preview(ctx context.Context, wanted *client.Deployment) (er
 }
 
 // printOutcome prints the result, and what the user can do next.
-func (r *deployment) printOutcome(d *client.Deployment, sameProject, applied bool) {
+func (r *deployRun) printOutcome(d *client.Deployment, sameProject, applied bool) {
 	outcome := "updated"
 	switch {
 	case r.stored.Infra == nil:

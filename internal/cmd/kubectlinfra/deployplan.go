@@ -16,7 +16,7 @@ const maxPlanLines = 200
 func planLine(text string) string { return printable.Line(printable.Truncate(text, 1000)) }
 
 // review shows a plan. At a terminal, it asks before data or a variable is left behind.
-func (r *deployment) review(ctx context.Context, plan *project.Plan) error {
+func (r *deployRun) review(ctx context.Context, plan *project.Plan) error {
 	r.steps.show("")
 	if len(plan.Changes) == 0 {
 		fmt.Fprintln(r.hints(), "Plan: no container is recreated")

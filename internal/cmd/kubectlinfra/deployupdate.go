@@ -20,7 +20,7 @@ import (
 const maxUpdateOutput = 32 << 20
 
 // newUpdate connects an update to the terminal.
-func (r *deployment) newUpdate() *client.ProjectUpdate {
+func (r *deployRun) newUpdate() *client.ProjectUpdate {
 	to := r.Err
 	if r.quiet {
 		to = &r.heldLog
@@ -36,7 +36,7 @@ func (r *deployment) newUpdate() *client.ProjectUpdate {
 }
 
 // apply creates or updates the project, and waits until it works.
-func (r *deployment) apply(ctx context.Context, wanted *client.Deployment) (err error) {
+func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err error) {
 	var d *client.Deployment
 	if r.stored.Infra != nil {
 		d, err = r.update.Update(ctx, wanted.Declared(client.GuestContract))
@@ -55,7 +55,7 @@ func (r *deployment) apply(ctx context.Context, wanted *client.Deployment) (err 
 	return r.offerRestore(ctx, g)
 }
 
-func (r *deployment) awaitFirstGuest(ctx context.Context, d *client.Deployment) (started *client.Deployment, _ error) {
+func (r *deployRun) awaitFirstGuest(ctx context.Context, d *client.Deployment) (started *client.Deployment, _ error) {
 	err := r.awaitData(ctx, r.factory, r.client, d, r.steps)
 	if err == nil {
 		started, err = r.client.AwaitGuestStart(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}, r.options)
@@ -83,7 +83,7 @@ func (w *boundedWriter) Write(p []byte) (int, error) {
 }
 
 // explain adds the next step to the error of an update, and masks the project's variables in it.
-func (r *deployment) explain(ctx context.Context, err error) error {
+func (r *deployRun) explain(ctx context.Context, err error) error {
 	_ = r.log.Flush() // The update's error matters more.
 	fmt.Fprint(r.Err, r.heldLog.String())
 	failure, answered := errors.AsType[*client.ProjectError](err)
@@ -120,7 +120,7 @@ func (r *deployment) explain(ctx context.Context, err error) error {
 }
 
 // secretProblem returns the reason why the guest lacks the Secret, or nil if there is none.
-func (r *deployment) secretProblem(ctx context.Context, d *client.Deployment) error {
+func (r *deployRun) secretProblem(ctx context.Context, d *client.Deployment) error {
 	problem, ref := r.client.SecretProblem(ctx, d, r.options.Contracts), r.stored.SecretRef
 	switch {
 	case problem == nil:
@@ -134,20 +134,20 @@ func (r *deployment) secretProblem(ctx context.Context, d *client.Deployment) er
 		printable.Line(problem.Message), ref.Namespace, ref.Name)
 }
 
-func (r *deployment) restoreAdvice() string {
+func (r *deployRun) restoreAdvice() string {
 	return fmt.Sprintf("The update may have changed the data. To return to the data from before it, and lose all later writes, run: "+
 		"kubectl infra restore %s --from %s", r.args(), client.ShortID(r.backupToRestore))
 }
 
 // withRestoreAdvice extends the error of a rollback, which fails if the old project cannot read the migrated data.
-func (r *deployment) withRestoreAdvice(err error) error {
+func (r *deployRun) withRestoreAdvice(err error) error {
 	if r.backupToRestore == "" || !r.update.Applied {
 		return err
 	}
 	return fmt.Errorf("%w\n%s", err, r.restoreAdvice())
 }
 
-func (r *deployment) offerRestore(ctx context.Context, g client.DeclaredGuest) error {
+func (r *deployRun) offerRestore(ctx context.Context, g client.DeclaredGuest) error {
 	if r.backupToRestore == "" {
 		return nil
 	}

@@ -324,7 +324,7 @@ func certificateData(t *testing.T) map[string][]byte {
 	return out
 }
 
-// createFirstInfra creates an AtprotoRepo and an Infra as docs/deploy.md describes, and returns the
+// createFirstInfra creates an AtprotoRepo and an Infra as docs/cluster-setup.md describes, and returns the
 // Infra's name.
 func createFirstInfra(t *testing.T, k *testkubectl.Kubectl) string {
 	t.Helper()

@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// secret is the name of a Secret that guests may receive. The commands in docs/deploy.md grant that
+// secret is the name of a Secret that guests may receive. The commands in docs/cluster-setup.md grant that
 // permission.
 const secret = "front-tls"
 

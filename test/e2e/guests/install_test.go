@@ -62,12 +62,12 @@ func guestsDir() string { return filepath.Join(plane.Dir(), "guests") }
 
 func backupDir() string { return filepath.Join(plane.Dir(), "backups") }
 
-// commands returns a function that runs commands from docs/deploy.md exactly as they are written.
+// commands returns a function that runs commands from docs/cluster-setup.md exactly as they are written.
 // The function takes the name of a section and a number n, and runs that section's first n command
 // blocks.
 func commands(t *testing.T) func(section string, blocks int) {
 	t.Helper()
-	doc, err := os.ReadFile("../../../docs/deploy.md")
+	doc, err := os.ReadFile("../../../docs/cluster-setup.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func commands(t *testing.T) func(section string, blocks int) {
 	}
 }
 
-// offer creates a ComputeOffer for the requester's account, as docs/deploy.md describes.
+// offer creates a ComputeOffer for the requester's account, as docs/cluster-setup.md describes.
 func offer(t *testing.T) {
 	t.Helper()
 	plane.Kubectl(t).RunIn(t, `apiVersion: hosting.socialweb.computer/v1alpha1

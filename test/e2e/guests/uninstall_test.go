@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The test runs the first uninstall step of docs/deploy.md, while the requester is still running.
+// The test runs the first uninstall step of docs/cluster-setup.md, while the requester is still running.
 // That step must end every guest, so this test must not run in parallel with others.
 func TestUninstallReleases(t *testing.T) {
 	install(t)

@@ -17,7 +17,7 @@ import (
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
 )
 
-// guests enables the kubernetes provider, using the commands in docs/deploy.md. It then
+// guests enables the kubernetes provider, using the commands in docs/cluster-setup.md. It then
 // checks that the installed controller can run a guest as a pod and as a virtual machine.
 func (n *node) guests(image string) {
 	n.Helper()

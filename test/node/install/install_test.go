@@ -104,17 +104,17 @@ func (n *node) image(name string) string {
 	return image
 }
 
-// docs returns the code block in docs/deploy.md that starts with the given text.
+// docs returns the code block in docs/cluster-setup.md that starts with the given text.
 func (n *node) docs(begin string) string {
 	n.Helper()
-	doc, err := os.ReadFile(filepath.Join(n.root, "docs", "deploy.md"))
+	doc, err := os.ReadFile(filepath.Join(n.root, "docs", "cluster-setup.md"))
 	if err != nil {
 		n.Fatal(err)
 	}
 	_, commands, found := strings.Cut(string(doc), "\n```\n"+begin)
 	commands, _, _ = strings.Cut(commands, "\n```\n")
 	if !found {
-		n.Fatalf("docs/deploy.md has no commands that begin with %q", begin)
+		n.Fatalf("docs/cluster-setup.md has no commands that begin with %q", begin)
 	}
 	return begin + commands
 }
@@ -159,7 +159,7 @@ func (n *node) volume() {
 	}
 }
 
-// TestInstall runs the commands in docs/deploy.md on an empty cluster, and creates a first object.
+// TestInstall runs the commands in docs/cluster-setup.md on an empty cluster, and creates a first object.
 // It then checks that the installation survives a rolling update and the loss of pods. Finally, it
 // enables the gateway, and runs guests in the cluster.
 func TestInstall(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	guestmachine "socialweb.computer/infra-apiserver/internal/guest/machine"
+	guestboot "socialweb.computer/infra-apiserver/internal/guest/boot"
 	"socialweb.computer/infra-apiserver/internal/provider/machine/network"
 )
 
@@ -115,7 +115,7 @@ func (b *boot) createInterface() (tap *os.File, err error) {
 			return err
 		}
 		n := &guest.Network
-		return guestmachine.Configure(device, netip.PrefixFrom(n.Address, n.Prefix.Bits()), n.Gateway)
+		return guestboot.Configure(device, netip.PrefixFrom(n.Address, n.Prefix.Bits()), n.Gateway)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the guest's network interface: %w", err)

@@ -119,7 +119,7 @@ subjects:
 {{- if .Values.controller.enabled }}
 ---
 # For --controllers=requester, which fulfills ComputeContracts, writes market records through
-# AtprotoRepos and backs up guests' data. Not bound by default; see docs/deploy.md. To grant access
+# AtprotoRepos and backs up guests' data. Not bound by default; see docs/cluster-setup.md. To grant access
 # to the Secrets for guests and backups, create a Role in their namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -168,7 +168,7 @@ rules:
 {{- if .Values.controller.enabled }}
 ---
 # For --controllers=bidder,hosting, which offer guests to other accounts and run them. Not bound
-# by default; see docs/deploy.md.
+# by default; see docs/cluster-setup.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -229,7 +229,7 @@ rules:
 {{- if .Values.controller.enabled }}
 ---
 # For --kubernetes-guests-namespace, which runs guests as pods or virtual machines. Not bound by
-# default. Bind it only in that namespace; see docs/deploy.md.
+# default. Bind it only in that namespace; see docs/cluster-setup.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,6 +1,6 @@
-// Package machine boots a virtual machine from a kernel and an initrd. It initializes the persistent
+// Package boot boots a virtual machine from a kernel and an initrd. It initializes the persistent
 // disk with the contents of the initrd.
-package machine
+package boot
 
 import (
 	"errors"
