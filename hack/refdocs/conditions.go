@@ -13,10 +13,10 @@ const conditionsIntro = `# Conditions of a guest
 This table says what each condition of a ComputeContract means for a running guest. For each column, the first matching row that has a value applies.
 The exception is failed user data, which always decides the health, because only a new guest ends it.
 
-- *Ready* names the objects whose condition Ready becomes False. A stop that you have requested changes only the state.
+- *Ready* names the objects whose condition Ready becomes False: only the deployment, or both it and the ComputeContract. A stop that you have requested changes only the state.
 - *Health* is the condition, Reconciling or Stalled, for which Helm and Flux wait.
 - *State* is what ` + "`kubectl infra list`" + ` shows, unless the guest is being moved or its host has given notice.
-- *Problem* is what [` + "`kubectl infra status`" + `](../health.md) shows. It shows at most one problem of each group. [Checks](../checks.md#results) says when pending checks are a problem.
+- *Problem* is what [` + "`kubectl infra status`" + `](../health.md) shows, under the name of the condition's reason. It shows at most one problem of each group. [Checks](../checks.md#results) says when ChecksPending is a problem.
 
 | Condition | Written by | Ready | Health | State | Problem | Remedy |
 |---|---|---|---|---|---|---|
@@ -27,7 +27,10 @@ func conditionReference() string {
 	page.WriteString(conditionsIntro)
 	for i := range fault.Rules {
 		r := &fault.Rules[i]
-		fmt.Fprintf(&page, "| %s |\n", strings.Join([]string{selection(&r.When), r.Owner, readiness(r), r.Health, string(r.State), problem(r), remedy(r)}, " | "))
+		if r.Group == "" && r.Health == "" && r.State == "" {
+			continue
+		}
+		fmt.Fprintf(&page, "| %s |\n", strings.Join([]string{selection(&r.When), r.Owner, readiness(r), r.Health, string(r.State), strings.TrimPrefix(r.Names+": "+problem(r), ": "), remedy(r)}, " | "))
 	}
 	return page.String()
 }
@@ -37,6 +40,8 @@ func selection(w *fault.When) string {
 	switch {
 	case w.Reason != "":
 		return text + ", reason " + w.Reason
+	case len(w.Except) > 3:
+		return text + ", except in normal operation"
 	case len(w.Except) > 0:
 		return text + ", except " + strings.Join(w.Except, ", ")
 	}
@@ -68,6 +73,9 @@ func problem(r *fault.Rule) string {
 func remedy(r *fault.Rule) string {
 	if r.Command == "" {
 		return r.Remedy
+	}
+	if r.Replaces {
+		return r.Remedy + ": `kubectl infra " + r.Command + "`. Then replace the guest"
 	}
 	return r.Remedy + ": `kubectl infra " + r.Command + "`"
 }

@@ -50,7 +50,7 @@ func TestDataWarnings(t *testing.T) {
 func TestBackupOfAStoppedGuest(t *testing.T) {
 	p := movingPair()
 	p.current.Status.Conditions = []metav1.Condition{{
-		Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Message: "the guest is stopped; start it with `kubectl infra start NAME`",
+		Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Message: "the guest is stopped; the command `kubectl infra start` starts it",
 	}}
 	require.EqualError(t, p.unavailable(p.current), "only a running guest can be backed up, so run `kubectl infra start shop db` first: the guest is stopped")
 }

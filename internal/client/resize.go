@@ -31,8 +31,7 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size v1alpha1.Comp
 		if err := cmp.Or(err, p.requireReplace(), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
-		o.Warn("a resize replaces the guest, changes its addresses, and runs its user data again. " + fate)
-		if err := o.confirm(ctx, "This replaces the guest of %s.%s", p, p.unchecked()); err != nil {
+		if err := o.confirm(ctx, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+p.unchecked()); err != nil {
 			return nil, err
 		}
 	}

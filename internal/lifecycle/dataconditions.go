@@ -25,7 +25,7 @@ var dataReasons = map[string]bool{
 	v1alpha1.ReasonWrongPassword: true, v1alpha1.ReasonNoSpace: true, v1alpha1.ReasonSuperseded: true,
 	v1alpha1.ReasonAgentTooOld: true, v1alpha1.ReasonBackupNotFound: true, v1alpha1.ReasonUnknownGuest: true, v1alpha1.ReasonPrepareFailed: true, v1alpha1.ReasonLinkOutsidePaths: true,
 	v1alpha1.ReasonStorageUnavailable: false, v1alpha1.ReasonInconsistent: true, v1alpha1.ReasonFinalBackupFailed: false,
-	v1alpha1.ReasonPathMissing: false, v1alpha1.ReasonHookFailed: false, v1alpha1.ReasonOverdue: false,
+	v1alpha1.ReasonSecretMissing: false, v1alpha1.ReasonPathMissing: false, v1alpha1.ReasonHookFailed: false, v1alpha1.ReasonOverdue: false,
 	v1alpha1.ReasonBackupFailed: false, v1alpha1.ReasonRestoreFailed: false, v1alpha1.ReasonNoBackupYet: false,
 	v1alpha1.ReasonRestoring: false, v1alpha1.ReasonStandby: false, v1alpha1.ReasonFenced: false,
 	v1alpha1.ReasonBackedUp: false, v1alpha1.ReasonRestored: false, v1alpha1.ReasonNothingToRestore: false,

@@ -9,6 +9,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -53,47 +54,33 @@ func guestsOf(results []result) []v1alpha1.ContractGuest {
 	return guests
 }
 
-// mirror describes a condition that is copied from ComputeContracts to their deployment. The
-// deployment has the condition as long as any of its ComputeContracts does. The reasons field lists
-// the allowed reasons. Any other reason is replaced by the first one in that list.
-type mirror struct {
-	kind    string
-	status  metav1.ConditionStatus
-	reasons []string
-}
-
-var mirrored = []mirror{
-	{v1alpha1.ConditionGuestReachable, metav1.ConditionFalse, []string{v1alpha1.ReasonGuestUnreachable}},
-	{v1alpha1.ConditionGuestBooted, metav1.ConditionFalse, []string{v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode}},
-	{v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, []string{v1alpha1.ReasonRepoUnavailable, v1alpha1.ReasonRepoRateLimited, v1alpha1.ReasonRepoNotWritable}},
-	{v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse, []string{v1alpha1.ReasonReceiptChanged}},
-	{v1alpha1.ConditionEnding, metav1.ConditionTrue, []string{v1alpha1.ReasonNotice}},
-	{v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, []string{v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended}},
-	{v1alpha1.ConditionPeersCurrent, metav1.ConditionFalse, []string{v1alpha1.ReasonPeersNotDelivered}},
-}
-
+// mirrorGuestConditions copies the conditions that the fault table marks from the ComputeContracts to their deployment.
 func mirrorGuestConditions(out *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result) {
-	for _, m := range mirrored {
-		if reason, message := m.describe(results); reason != "" {
-			set(m.kind, m.status == metav1.ConditionTrue, reason, message)
+	for i := range fault.Rules {
+		r := &fault.Rules[i]
+		if r.Copied == nil {
+			continue
+		}
+		if reason, message := describeCopy(r, results); reason != "" {
+			set(r.Condition, r.Status == metav1.ConditionTrue, reason, message)
 		} else {
-			meta.RemoveStatusCondition(out, m.kind)
+			meta.RemoveStatusCondition(out, r.Condition)
 		}
 	}
 }
 
-// describe returns the reason and message for the deployment's copy of the condition. Both are
+// describeCopy returns the reason and message for the deployment's copy of the condition. Both are
 // empty if no contract has the condition.
-func (m mirror) describe(results []result) (reason, message string) {
-	affected := func(r result) bool { return r.condition(m.kind, m.status) != nil }
+func describeCopy(m *fault.Rule, results []result) (reason, message string) {
+	affected := func(r result) bool { return r.condition(m.Condition, m.Status) != nil }
 	first := slices.IndexFunc(results, affected)
 	if first < 0 {
 		return "", ""
 	}
-	if reason = results[first].condition(m.kind, m.status).Reason; !slices.Contains(m.reasons, reason) {
-		reason = m.reasons[0]
+	if reason = results[first].condition(m.Condition, m.Status).Reason; !slices.Contains(m.Copied, reason) {
+		reason = m.Copied[0]
 	}
-	return reason, joinNames(explained(results, affected, func(r result) string { return r.condition(m.kind, m.status).Message }))
+	return reason, joinNames(explained(results, affected, func(r result) string { return r.condition(m.Condition, m.Status).Message }))
 }
 
 // condition returns the given condition of the contract's ComputeContract. It returns nil unless

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -115,7 +117,9 @@ func stuck(r *result, state moveState) bool {
 	old, next := r.current, r.replacement
 	switch state {
 	case moveWaitingForHost, moveCopyingData, moveRestoring:
-		return compute.NobodyCanBid(next) || compute.DataFailure(next.Status.Conditions, v1alpha1.ConditionRestored) != nil
+		return compute.NobodyCanBid(next) || compute.FindsNoBid(next) || compute.DataFailure(next.Status.Conditions, v1alpha1.ConditionRestored) != nil
+	case moveStarting:
+		return compute.Condition(next, v1alpha1.ConditionHealthy, metav1.ConditionFalse) != nil
 	case moveBackingUp, moveFinalBackup, moveReadingBack:
 		failure := compute.DataFailure(old.Status.Conditions, v1alpha1.ConditionBackedUp)
 		return compute.Unreachable(old) || failure != nil && failure.Reason != v1alpha1.ReasonOverdue

@@ -43,8 +43,8 @@ func (s Subject) reported(cc *v1alpha1.ComputeContract, now time.Time) (problems
 	}
 	for _, condition := range compute.ReportConditions {
 		p := s.firstMatch(guestRules(fault.Group(condition)), cc.Status.Conditions, now)
-		if p != nil && slices.Contains(p.Command, "resize") && !compute.DeclaresData(cc) {
-			p.Remedy, p.Command = "A resize would discard this guest's files, because it has no data paths. Log in, and make it use less", s.command("ssh NAME")
+		if safe := fault.WithoutData(condition); p != nil && safe != "" && !compute.DeclaresData(cc) {
+			p.Remedy, p.Command = safe, s.command("ssh NAME")
 		}
 		problems = append(problems, found(p)...)
 	}

@@ -129,7 +129,7 @@ func (g *guest) stuckReplacement() *Problem {
 	case g.inDowntime():
 		p = g.problem(v1alpha1.ReasonMoveBlocked, Critical, "Remove the cause, or continue with the old guest", "move NAME --abort")
 	case g.status.Move != nil || g.status.State == v1alpha1.GuestMoveBlocked:
-		p = g.problem(v1alpha1.ReasonMoveBlocked, Warning, "Remove the cause, or revert the edit of the contract", "")
+		p = g.problem(v1alpha1.ReasonMoveBlocked, Warning, "Remove the cause, or cancel the move", "move NAME --abort")
 	default:
 		p = g.problem(ReasonNotApplied, Warning, "Remove the cause, or revert the edit of the contract", "")
 	}
@@ -157,15 +157,9 @@ func (g *guest) replacementObstacle() string {
 	return ""
 }
 
-// searching lists the reasons of BidderFound=False that describe the normal course of a request.
-var searching = []string{v1alpha1.ReasonAsking, v1alpha1.ReasonWaitingForStorage, v1alpha1.ReasonClosing, v1alpha1.ReasonReleased}
-
 // findsNoHost reports whether a request has no bid, or whether the contract has waited too long for a host.
 func (g *guest) findsNoHost(request *v1alpha1.ComputeContract) bool {
-	if c := compute.Condition(request, v1alpha1.ConditionBidderFound, isFalse); c != nil && !slices.Contains(searching, c.Reason) {
-		return true
-	}
-	return g.status.WaitingSince != nil && g.now.Sub(g.status.WaitingSince.Time) >= patience
+	return compute.FindsNoBid(request) || g.status.WaitingSince != nil && g.now.Sub(g.status.WaitingSince.Time) >= patience
 }
 
 // missingGuest returns a problem if a requested contract has no guest. A request that fails and is
@@ -190,6 +184,7 @@ func (g *guest) missingGuest() *Problem {
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and create the guest again after deleting it", "delete NAME")
 	case g.hasFinished():
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and request the contract again after staging it", "stage NAME")
+		p.Then = [][]string{g.command("request NAME")}
 	case compute.DeclaresData(g.current) && compute.NobodyCanBid(g.current):
 		p = g.problem(ReasonNoGuest, Critical, "Choose a host that may receive the data", "move NAME --to HOST")
 	case g.findsNoHost(g.current) && g.asksOwnOffer():

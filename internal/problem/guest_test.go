@@ -107,7 +107,9 @@ func TestFaultyStateIsAProblemWithoutTheComputeContract(t *testing.T) {
 	w, infra, _ := runningGuest()
 	clear(w.Contracts)
 	require.Empty(t, List(w, now))
-	for state := range stateCauses {
+	for _, state := range []v1alpha1.GuestState{
+		v1alpha1.GuestUnhealthy, v1alpha1.GuestUserDataFailed, v1alpha1.GuestBootFailed, v1alpha1.GuestUnreachable, v1alpha1.GuestRestoreFailed, v1alpha1.GuestSuspended,
+	} {
 		infra.Status.States[0].State = state
 		require.Equal(t, Critical, only(t, w, now).Severity, state)
 	}

@@ -68,7 +68,7 @@ func ofShrunkenData(d *client.Deployment, now time.Time) (problems []Problem) {
 		s := Subject{d.GuestName(data.Contract, false), d.Kind.Name, d.Name, data.Contract}
 		problems = append(problems, Problem{
 			Subject: s, Reason: ReasonDataShrank, Severity: Critical, Message: full.String(), Deadline: full.KeptUntil, FullBackup: full.ID,
-			Remedy:  "If you have deleted the data on purpose, dismiss this problem with `kubectl infra status --dismiss`. Otherwise, restore it",
+			Remedy:  "If you have deleted the data on purpose, dismiss this problem with `kubectl infra status " + s.Object + " --dismiss`. Otherwise, restore it",
 			Command: s.command("restore NAME --from " + client.ShortID(full.ID)),
 		})
 	}

@@ -57,6 +57,8 @@ type Problem struct {
 	Remedy string `json:"remedy"`
 	// Command contains the arguments of `kubectl infra`. An upper-case word is for the user to fill in.
 	Command []string `json:"command,omitempty"`
+	// Then lists the commands that follow Command.
+	Then [][]string `json:"then,omitempty"`
 	// LostAward identifies the guest if the problem is a loss.
 	LostAward string `json:"lostAward,omitempty"`
 	// FullBackup is the ID of the last backup with the data, if nearly all of that data is gone.

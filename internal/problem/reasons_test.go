@@ -75,7 +75,7 @@ var verdicts = []struct {
 	{onGuest, "BackedUp=False", "StorageUnavailable RepositoryMissing RepositoryDamaged RepositoryFull WrongPassword Inconsistent Superseded " +
 		"BackupFailed PathMissing LinkOutsidePaths HookFailed Overdue AgentTooOld AReasonOfALaterRelease", "NoBackupYet Fenced FinalBackupFailed"},
 	{onGuest, "Restored=True", "", "Restored NothingToRestore PredecessorLost PathNotDeclared"},
-	{onGuest, "Restored=False", "NoSpace RestoreFailed BackupNotFound PrepareFailed Inconsistent", "Restoring Standby"},
+	{onGuest, "Restored=False", "NoSpace RestoreFailed BackupNotFound PrepareFailed SecretMissing Inconsistent", "Restoring Standby"},
 	{onDeployment, "Moving=True", "", "WaitingForHost CopyingData FinalBackup Restoring Starting ReleasingOldGuest Aborting"},
 	{onDeployment, "Moving=False", "MoveBlocked MoveFailed", "MoveAborted"},
 	{onDeployment, "OnHold=True", "RepositoryRolledBack ChangedWhileObserveOnly UnknownGuest", ""},
@@ -192,6 +192,19 @@ func TestEveryReasonIsAProblemOrHarmless(t *testing.T) {
 		}
 	}
 	assert.Subset(t, constantsIn(t, "pkg/provider", "Code"), harmlessCodes)
+}
+
+func TestTheReferenceNamesEveryProblemOfAGuest(t *testing.T) {
+	reference, err := os.ReadFile("../../docs/reference/conditions.md")
+	require.NoError(t, err)
+	for _, v := range verdicts {
+		for reason := range strings.FieldsSeq(v.problems) {
+			// The remedy for a notice depends on more than its condition, so health.md describes it.
+			if v.on == onGuest && reason != "AReasonOfALaterRelease" && reason != v1alpha1.ReasonNotice {
+				assert.Regexp(t, `\b`+reason+`\b`, string(reference), "add it to Names in internal/model/fault, and run make reference")
+			}
+		}
+	}
 }
 
 // constantsIn returns the values of a package's string constants whose names have one of the prefixes.

@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -33,6 +34,8 @@ type rule struct {
 	severity     Severity
 	// In command, the word NAME stands for the object.
 	remedy, command string
+	// replaces is true if only a new guest ends the problem.
+	replaces bool
 }
 
 const isTrue, isFalse, isUnknown = metav1.ConditionTrue, metav1.ConditionFalse, metav1.ConditionUnknown
@@ -41,7 +44,7 @@ const isTrue, isFalse, isUnknown = metav1.ConditionTrue, metav1.ConditionFalse, 
 func guestRules(group fault.Group) (rules []rule) {
 	for i := range fault.Rules {
 		if r := &fault.Rules[i]; r.Group == group {
-			rules = append(rules, rule{r.Condition, r.Status, r.Reason, r.Except, r.After, r.For, r.Severity, r.Remedy, r.Command})
+			rules = append(rules, rule{r.Condition, r.Status, r.Reason, r.Except, r.After, r.For, r.Severity, r.Remedy, r.Command, r.Replaces})
 		}
 	}
 	return rules
@@ -103,13 +106,27 @@ func (s Subject) firstMatch(rules []rule, conditions []metav1.Condition, now tim
 	for _, r := range rules {
 		when := fault.When{Condition: r.condition, Status: r.status, Reason: r.reason, Except: r.harmless}
 		if c := when.Find(conditions); c != nil && r.appliesAt(now.Sub(c.LastTransitionTime.Time)) {
-			return &Problem{
+			p := &Problem{
 				Subject: s, Reason: c.Reason, Severity: r.severity, Message: c.Message, Since: c.LastTransitionTime.Time,
 				Remedy: r.remedy, Command: s.command(r.command),
 			}
+			if r.replaces {
+				p.addReplacement()
+			}
+			return p
 		}
 	}
 	return nil
+}
+
+// addReplacement adds the steps that replace the guest of a problem.
+func (p *Problem) addReplacement() {
+	if p.Kind != client.Infras.Name {
+		p.Remedy += ". Then delete the guest, and create it again"
+		return
+	}
+	p.Remedy += ". With replace: OnChange, the edit gets a new guest. Otherwise, stage and request the contract, which ends this guest"
+	p.Then = [][]string{p.command("stage NAME"), p.command("request NAME")}
 }
 
 // appliesAt reports whether a condition of the given age is a problem.

@@ -19,10 +19,24 @@ func (p *Problem) Title() string { return printable.Line(p.Object) + ": " + p.Re
 // CommandLine returns the remedy's command for a shell. The flags must be quoted, and start with a space.
 // Valid names need no quotes, and shells disagree about them, so a command with another word is omitted.
 func (p *Problem) CommandLine(program, flags string) string {
-	if len(p.Command) == 0 || slices.ContainsFunc(p.Command, func(word string) bool { return !plainWord.MatchString(word) }) {
+	return commandLine(program, p.Command, flags)
+}
+
+// CommandLines is like CommandLine, and also returns the commands that follow.
+func (p *Problem) CommandLines(program, flags string) (lines []string) {
+	for _, command := range append([][]string{p.Command}, p.Then...) {
+		if line := commandLine(program, command, flags); line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+func commandLine(program string, command []string, flags string) string {
+	if len(command) == 0 || slices.ContainsFunc(command, func(word string) bool { return !plainWord.MatchString(word) }) {
 		return ""
 	}
-	return program + " " + strings.Join(p.Command, " ") + flags
+	return program + " " + strings.Join(command, " ") + flags
 }
 
 // Text describes the problem in several lines. The arguments are those of CommandLine.
@@ -39,7 +53,7 @@ func (p *Problem) Text(program, flags string) string {
 		lines = append(lines, "Deadline: "+p.Deadline.UTC().Format(time.RFC3339))
 	}
 	lines = append(lines, "Remedy: "+p.Remedy+".")
-	if command := p.CommandLine(program, flags); command != "" {
+	for _, command := range p.CommandLines(program, flags) {
 		lines = append(lines, "  "+command)
 	}
 	return strings.Join(lines, "\n  ")

@@ -137,7 +137,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"that URL when a problem of the default workspace appears, daily while it lasts, and when it ends.")
 	fs.StringVar(&o.Notify.Format, "notify-format", o.Notify.Format, "Format of the messages: text for ntfy, or json for a Slack-compatible webhook.")
 	fs.StringVar(&o.Notify.PingURLFile, "notify-ping-url-file", o.Notify.PingURLFile,
-		"Absolute path of a file with a URL that the leader requests every five minutes while it can read its state.")
+		"Absolute path of a file with a URL that the leader requests every four minutes while it can read its state.")
 	fs.BoolVar(&o.NotifyTest, "notify-test", o.NotifyTest, "Send a test message and a ping, and exit.")
 	options.BindLeaderElectionFlags(&o.Election, fs)
 }

@@ -24,7 +24,7 @@ func (c *cli) newNotifyTest() *cobra.Command {
 		Long: "Send a test message and a ping to the receivers in the configuration.\n\n" +
 			"To be notified of problems, save the URL of an ntfy topic in a private file, set notify.urlFile to that file's path, and restart " +
 			"the service. For a Slack-compatible webhook, also set notify.format to json. The URL in notify.pingURLFile is requested " +
-			"every five minutes, so that a service such as Healthchecks can tell you when this machine is off.",
+			"every four minutes, so that a service such as Healthchecks can tell you when this machine is off.",
 		Example: "  sudo infra-apiserver standalone notify-test",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

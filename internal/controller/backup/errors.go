@@ -27,7 +27,7 @@ var (
 	// errInconsistent means that files changed although the guest was fenced.
 	errInconsistent = errors.New("files changed during the final backup")
 
-	errStopped     = &problem{v1alpha1.ReasonStopped, "the guest is stopped; start it with `kubectl infra start NAME`"}
+	errStopped     = &problem{v1alpha1.ReasonStopped, "the guest is stopped; the command `kubectl infra start` starts it"}
 	errUnreachable = &problem{v1alpha1.ReasonGuestUnreachable, "the guest does not answer SSH; check the guest, its host and the requester's network"}
 )
 
@@ -37,7 +37,7 @@ type problem struct{ reason, message string }
 func (p *problem) Error() string { return p.message }
 
 func problemf(reason, format string, args ...any) *problem {
-	return &problem{reason, fmt.Sprintf(format, args...)}
+	return &problem{reason, strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; ")} // errors.Join adds lines.
 }
 
 // isUnreachable reports whether an error means that the guest did not answer.

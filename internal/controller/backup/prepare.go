@@ -49,7 +49,7 @@ func (p *pass) secretForPrepare(ctx context.Context) (map[string][]byte, error) 
 	}
 	secret, err := p.Secrets.Secret(ctx, p.key.Workspace, *ref)
 	if err != nil {
-		return nil, problemf(v1alpha1.ReasonPrepareFailed, "data.prepare waits for its Secret: %.600s", err.Error())
+		return nil, problemf(v1alpha1.ReasonSecretMissing, "data.prepare waits for its Secret: %.600s", err.Error())
 	}
 	return secret, nil
 }

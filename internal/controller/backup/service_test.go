@@ -175,7 +175,7 @@ func TestPrepareReceivesTheSecretOnlyIfItAsks(t *testing.T) {
 		})
 		g.Preparation.State = guest.Prepared
 		if w.settle(); want != "" {
-			w.want("new", restored, v1alpha1.ReasonPrepareFailed, "there is no Secret")
+			w.want("new", restored, v1alpha1.ReasonSecretMissing, "there is no Secret")
 		}
 		missing = nil
 		w.wait(maxUrgentDelay)

@@ -95,7 +95,9 @@ func TestLoginsBackOff(t *testing.T) {
 					}
 					time.Sleep(100 * time.Millisecond)
 				}
-				require.InDelta(t, 175, f.logins, 10, "logins in an hour")
+				// The delay is a sixteenth of the outage so far. It is one second for 16 s, and reaches its limit after 480 s.
+				const atFirst, whileGrowing, atLimit = 16, 56, (3600 - 480) / 30 // 16 s × (17/16)⁵⁶ ≈ 480 s
+				require.InDelta(t, atFirst+whileGrowing+atLimit, f.logins, 10, "logins in an hour")
 
 				f.down = false
 				f.contract.Generation++

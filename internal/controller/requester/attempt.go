@@ -65,7 +65,7 @@ func (d *decider) explainNoBidders() string {
 	case d.VouchesPending:
 		return "the account's vouches have not been read yet"
 	case notice != "":
-		return "the host gave notice (" + notice + "), and no other host may receive the data: choose another host, or the same one again, with `kubectl infra move NAME --to HOST`"
+		return "the host gave notice (" + notice + "), and no other host may receive the data: choose another host, or the same one again, with the flag --to of `kubectl infra move`"
 	case slices.ContainsFunc(d.Bidders, func(did string) bool { return d.excluded(did) != "" }):
 		return "no bidders are allowed, because denyBidderDids excludes the listed ones: remove one from it, or list another host in bidderDids"
 	case len(d.Bidders) > 0 && len(d.Contract.Spec.BidderDIDs) == 0 && d.Contract.Spec.SecretsRef != nil:

@@ -79,9 +79,9 @@ func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
 	reason, message := v1alpha1.ReasonSuspended, "the host has suspended the guest"+reasonOf(receipt.Stop.Reason)+"; ask the host to resume it"
 	switch receipt.Stop.Cause {
 	case market.StoppedByRequester:
-		reason, message = v1alpha1.ReasonStopped, "the guest is stopped; start it with `kubectl infra start NAME`"
+		reason, message = v1alpha1.ReasonStopped, "the guest is stopped; the command `kubectl infra start` starts it"
 	case market.StoppedByGuest:
-		reason, message = v1alpha1.ReasonPoweredOff, "the guest has powered itself off; start it with `kubectl infra start NAME`"
+		reason, message = v1alpha1.ReasonPoweredOff, "the guest has powered itself off; the command `kubectl infra start` starts it"
 	}
 	d.setCondition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, reason, message)
 	if d.status.Phase == v1alpha1.ComputeHeld {

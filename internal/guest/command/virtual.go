@@ -20,7 +20,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/agent"
-	"socialweb.computer/infra-apiserver/internal/guest/boot"
+	guestboot "socialweb.computer/infra-apiserver/internal/guest/boot"
 	"socialweb.computer/infra-apiserver/internal/guest/clock"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 )
@@ -30,7 +30,7 @@ func boot(streams, []string) (int, error) {
 	if os.Getpid() != 1 {
 		return 0, errors.New("init must be started by the kernel")
 	}
-	return 0, boot.Boot("infra-guest", "serve", "--machine")
+	return 0, guestboot.Boot("infra-guest", "serve", "--machine")
 }
 
 // keepNetwork keeps a virtual machine's network up until the process is terminated.
@@ -41,7 +41,7 @@ func keepNetwork(_ streams, args []string) (int, error) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	boot.KeepNetwork(ctx, address)
+	guestboot.KeepNetwork(ctx, address)
 	return 0, nil
 }
 

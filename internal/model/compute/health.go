@@ -48,6 +48,15 @@ func DataFailure(conditions []metav1.Condition, kind string) *metav1.Condition {
 	return c
 }
 
+// searching lists the reasons of BidderFound=False that describe the normal course of a request.
+var searching = []string{v1alpha1.ReasonAsking, v1alpha1.ReasonWaitingForStorage, v1alpha1.ReasonClosing, v1alpha1.ReasonReleased}
+
+// FindsNoBid reports whether a request, which can be nil, has failed to find a host so far.
+func FindsNoBid(c *v1alpha1.ComputeContract) bool {
+	found := Condition(c, v1alpha1.ConditionBidderFound, metav1.ConditionFalse)
+	return found != nil && !slices.Contains(searching, found.Reason)
+}
+
 // NobodyCanBid reports whether a request names no bidder, or only one that offers no guests. Other
 // causes of a missing bid can pass, such as a host that answers late.
 func NobodyCanBid(c *v1alpha1.ComputeContract) bool {

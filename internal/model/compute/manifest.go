@@ -58,12 +58,13 @@ func carriedRecipient(approved, current string) string {
 }
 
 // userKeys omits the labels or annotations that describe the original object. The configuration that
-// kubectl last applied can contain share links.
+// kubectl last applied can contain share links. A dismissed loss stays dismissed, because its remedy would discard newer data.
 func userKeys(all map[string]string) map[string]string {
 	kept := maps.Clone(all)
 	maps.DeleteFunc(kept, func(key, _ string) bool {
 		domain, _, _ := strings.Cut(key, "/")
-		return domain == "infra.socialweb.computer" || domain == "kcp.io" || domain == "kubectl.kubernetes.io"
+		describes := domain == "infra.socialweb.computer" || domain == "kcp.io" || domain == "kubectl.kubernetes.io"
+		return describes && key != v1alpha1.AnnotationDismissedLosses
 	})
 	return kept
 }

@@ -51,6 +51,12 @@ type Problem struct {
 	Severity   Severity
 	// Command has the arguments of `kubectl infra`, in which NAME stands for the object. It is optional.
 	Remedy, Command string
+	// Replaces is true if only a new guest ends the problem. The commands that get one then follow Command.
+	Replaces bool
+	// WithoutData replaces the remedy for a guest that has no data paths, with `ssh NAME` as its command.
+	WithoutData string
+	// Names lists the problem's usual names for the reference, unless the rule selects one reason.
+	Names string
 }
 
 // Group contains the problems of which the first hides the others, because they are usually its consequences.
@@ -87,6 +93,9 @@ type Rule struct {
 	// Reasons lists the reasons that a deployment repeats. Any other reason becomes the first one, because
 	// another fulfiller may use any reason.
 	Reasons []string
+	// Copied makes the deployment have the condition with this status, for as long as one of its guests does. It lists the
+	// reasons in the same way as Reasons, regardless of those that the rule selects.
+	Copied []string
 
 	Group Group
 	Problem
@@ -142,6 +151,24 @@ func Judge(conditions []metav1.Condition, stopRequested bool) (v Verdict) {
 		}
 	}
 	return v
+}
+
+// CauseOf returns the condition and the status that cause a state, or nil.
+func CauseOf(state v1alpha1.GuestState) *When {
+	for i := range Rules {
+		if state != "" && Rules[i].State == state {
+			return &Rules[i].When
+		}
+	}
+	return nil
+}
+
+// WithoutData returns the remedy that the rules of a condition have for a guest without data paths, or "".
+func WithoutData(condition string) string {
+	if i := slices.IndexFunc(Rules, func(r Rule) bool { return r.Condition == condition }); i >= 0 {
+		return Rules[i].WithoutData
+	}
+	return ""
 }
 
 // With returns a copy of the conditions in which one type is replaced. If c is nil, that type is absent.

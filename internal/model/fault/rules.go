@@ -23,9 +23,11 @@ const (
 
 	requester, backup, check, delivery = "requester", "backup", "check", "delivery"
 
-	wrongPower  = "are not in the requested power state"
-	unmetChecks = "do not pass their checks"
-	moreDisk    = "Log in and delete files, or give the guest a larger disk"
+	wrongPower   = "are not in the requested power state"
+	unmetChecks  = "do not pass their checks"
+	createSecret = "Create the Secret, and allow the controller to read it"
+	noResize     = "A resize would discard this guest's files, because it has no data paths. Log in, and make it use less"
+	moreDisk     = "Log in and delete files, or give the guest a larger disk"
 )
 
 // PowerReasons are the reasons of PowerApplied and GuestStopped.
@@ -48,7 +50,8 @@ var Rules = slices.Concat(hostRules, serviceRules,
 // A power request comes before a stop, because it may be the remedy for that stop.
 var hostRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionRecordsWritable, Status: isFalse}, Owner: requester,
-	Group: Contract, Problem: Problem{Severity: Warning, Remedy: "Check the account's login, PDS and rate limit"},
+	Copied: []string{v1alpha1.ReasonRepoUnavailable, v1alpha1.ReasonRepoRateLimited, v1alpha1.ReasonRepoNotWritable},
+	Group:  Contract, Problem: Problem{Severity: Warning, Names: "RateLimited, RepoNotWritable, RepoUnavailable", Remedy: "Check the account's login, PDS and rate limit"},
 }, {
 	When: When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Reason: v1alpha1.ReasonPowerUnsupported}, Owner: requester,
 	Unready: wrongPower, DeploymentOnly: true, Health: stalled,
@@ -61,18 +64,19 @@ var hostRules = []Rule{{
 	Unready: wrongPower, DeploymentOnly: true, Health: reconciling, Reasons: PowerReasons,
 }, {
 	When:  When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Except: []string{v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonSuspended, v1alpha1.ReasonBackingUp}},
-	Owner: requester, Group: Contract, Problem: Problem{After: Patience, Severity: Critical, Remedy: "Ask the host why the guest does not start or stop"},
+	Owner: requester, Group: Contract, Problem: Problem{After: Patience, Severity: Critical, Names: "PowerPending", Remedy: "Ask the host why the guest does not start or stop"},
 }, {
 	When: When{Condition: v1alpha1.ConditionGuestStopped, Status: isTrue, Reason: v1alpha1.ReasonSuspended}, Owner: requester,
 	Unready: wrongPower, Health: stalled, State: v1alpha1.GuestSuspended, Down: true,
 	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Ask the host to resume the guest"},
 }, {
 	When: When{Condition: v1alpha1.ConditionGuestStopped, Status: isTrue, Reason: v1alpha1.ReasonStopped}, Owner: requester,
+	Copied:  []string{v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended},
 	Unready: wrongPower, Health: reconciling, State: v1alpha1.GuestStopped, Down: true,
 }, {
 	When: When{Condition: v1alpha1.ConditionGuestStopped, Status: isTrue, Except: []string{v1alpha1.ReasonStopped}}, Owner: requester,
 	Unready: wrongPower, Health: stalled, State: v1alpha1.GuestStopped, Down: true, Reasons: []string{v1alpha1.ReasonPoweredOff},
-	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Start the guest", Command: "start NAME"},
+	Group: Offline, Problem: Problem{Severity: Critical, Names: "PoweredOff", Remedy: "Start the guest", Command: "start NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionReceiptCurrent, Reason: newaddress.ReasonChanged}, Owner: requester,
 	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Accept the new address", Command: "accept-address NAME"},
@@ -81,75 +85,97 @@ var hostRules = []Rule{{
 	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Ask the host to correct the address, and then accept it", Command: "accept-address NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionGuestReachable, Status: isFalse}, Owner: requester,
+	Copied:  []string{v1alpha1.ReasonGuestUnreachable},
 	Unready: "do not answer SSH", Health: reconciling, State: v1alpha1.GuestUnreachable, Down: true, Reasons: []string{v1alpha1.ReasonGuestUnreachable},
-	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Ask the host whether its machine is online. If it is, restart the guest", Command: "restart NAME"},
+	Group: Offline, Problem: Problem{Severity: Critical, Names: "GuestUnreachable", Remedy: "Ask the host whether its machine is online. If it is, restart the guest", Command: "restart NAME"},
 }}
 
 var serviceRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionGuestBooted, Status: isFalse}, Owner: requester,
+	Copied:  []string{v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode},
 	Unready: "have not finished booting", Health: stalled, State: v1alpha1.GuestBootFailed, Down: true, Reasons: []string{v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode},
-	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Log in and repair the guest", Command: "ssh NAME"},
+	Group: Service, Problem: Problem{Severity: Critical, Names: "EmergencyMode, RescueMode", Remedy: "Log in and repair the guest", Command: "ssh NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionConfigured, Status: isFalse, Reason: v1alpha1.ReasonSecretMissing}, Owner: requester,
-	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Create the Secret, and allow the controller to read it"},
+	Group: Service, Problem: Problem{Severity: Critical, Remedy: createSecret},
 }, {
 	When: When{Condition: v1alpha1.ConditionConfigured, Status: isFalse}, Owner: requester,
 	Health: stalled, Final: true, Prefix: "the user data was not applied: ", State: v1alpha1.GuestUserDataFailed, Reasons: []string{v1alpha1.ReasonUserDataFailed},
-	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Read the log, and then request a new guest with corrected user data", Command: "logs NAME"},
+	Group: Service, Problem: Problem{Names: "UserDataFailed", Severity: Critical, Remedy: "Read the log, and correct the user data", Command: "logs NAME", Replaces: true},
 }, {
 	When: When{Condition: v1alpha1.ConditionConfigured, Status: isUnknown, Except: []string{v1alpha1.ReasonUserDataRuns}}, Owner: requester,
-	Group: Service, Problem: Problem{After: Patience, Severity: Critical, Remedy: "Log in to find the cause", Command: "ssh NAME"},
+	Group: Service, Problem: Problem{After: Patience, Severity: Critical, Names: "DeliveryUnconfirmed", Remedy: "Log in to find the cause", Command: "ssh NAME"},
 }}
 
 var checkRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionHealthy, Status: isFalse}, Owner: check,
 	Unready: unmetChecks, Health: reconciling, State: v1alpha1.GuestUnhealthy,
-	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Log in and repair the service", Command: "ssh NAME"},
+	Group: Service, Problem: Problem{Severity: Critical, Names: "CheckFailed", Remedy: "Log in and repair the service", Command: "ssh NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionHealthy, Status: isUnknown}, Owner: check,
 	Unready: unmetChecks, Health: reconciling, State: v1alpha1.GuestStarting,
 }, {
 	When: When{Condition: v1alpha1.ConditionRoutesOpen, Status: isFalse}, Owner: check,
-	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Correct the route's port, or log in and start the service", Command: "ssh NAME"},
+	Group: Service, Problem: Problem{Severity: Critical, Names: "PortClosed", Remedy: "Correct the route's port, or log in and start the service", Command: "ssh NAME"},
 }}
 
 // These faults do not affect Ready, because the move that repairs them would wait for it.
 var reportRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionDiskPressure, Status: isTrue, Reason: v1alpha1.ReasonDiskAlmostFull}, Owner: check,
-	Group: v1alpha1.ConditionDiskPressure, Problem: Problem{Severity: Warning, Remedy: moreDisk, Command: "resize NAME --storage SIZE"},
+	Group: v1alpha1.ConditionDiskPressure, Problem: Problem{Severity: Warning, Remedy: moreDisk, WithoutData: noResize, Command: "resize NAME --storage SIZE"},
 }, {
 	When: When{Condition: v1alpha1.ConditionDiskPressure, Status: isTrue}, Owner: check,
-	Group: v1alpha1.ConditionDiskPressure, Problem: Problem{Severity: Critical, Remedy: moreDisk, Command: "resize NAME --storage SIZE"},
+	Group: v1alpha1.ConditionDiskPressure, Problem: Problem{Names: "DiskFull", Severity: Critical, Remedy: moreDisk, WithoutData: noResize, Command: "resize NAME --storage SIZE"},
 }, {
 	When: When{Condition: v1alpha1.ConditionMemoryPressure, Status: isTrue}, Owner: check,
 	Group: v1alpha1.ConditionMemoryPressure, Problem: Problem{
 		For: EventDuration, Severity: Warning, Remedy: "Raise the service's own limit if it has one, or give the guest more memory", Command: "resize NAME --memory SIZE",
+		Names: "OutOfMemory", WithoutData: noResize,
 	},
 }, {
 	When: When{Condition: v1alpha1.ConditionGuestCrashed, Status: isTrue}, Owner: check,
 	Group: v1alpha1.ConditionGuestCrashed, Problem: Problem{
 		For: EventDuration, Severity: Warning, Remedy: "Check that the services and their data are intact. If the guest crashes again, ask the host for the cause",
+		Names: "Crashed",
 	},
 }}
 
 var otherRules = []Rule{{
+	When: When{Condition: v1alpha1.ConditionEnding, Status: isTrue}, Owner: requester, Copied: []string{v1alpha1.ReasonNotice},
+}, {
 	When: When{Condition: v1alpha1.ConditionPortsReturned, Status: isFalse, Reason: v1alpha1.ReasonPortsMissing}, Owner: backup,
 	Group: Service, Problem: Problem{After: time.Minute, Severity: Critical, Remedy: "Log in and start the service, and make the user data start it too", Command: "ssh NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Reason: v1alpha1.ReasonPrepareFailed}, Owner: backup,
-	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Read the log, and then request a new guest with a corrected data.prepare", Command: "logs NAME"},
+	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Read the log, and correct data.prepare", Command: "logs NAME", Replaces: true},
+}, {
+	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Reason: v1alpha1.ReasonSecretMissing}, Owner: backup,
+	Group: Data, Problem: Problem{Severity: Critical, Remedy: createSecret},
 }, {
 	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Except: harmlessDataReasons}, Owner: backup,
-	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Remove the cause, and the restore is retried. List the backups", Command: "backups NAME"},
+	Group: Data, Problem: Problem{Severity: Critical, Names: "RestoreFailed, NoSpace, BackupNotFound", Remedy: "Remove the cause, and the restore is retried. List the backups", Command: "backups NAME"},
+}, {
+	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: v1alpha1.ReasonSuperseded}, Owner: backup,
+	Group: Data, Problem: Problem{Severity: Warning, Remedy: "If this guest has the data that you want to keep, make that data the newest backup", Command: "backup NAME --claim"},
+}, {
+	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: v1alpha1.ReasonRepositoryDamaged}, Owner: backup,
+	Group: Data, Problem: Problem{
+		Severity: Warning, Remedy: "Check the storage. The next backup is complete, and the problem ends when the damaged backups are repaired or have expired",
+	},
 }, {
 	When: When{Condition: v1alpha1.ConditionBackedUp, Except: harmlessDataReasons}, Owner: backup,
-	Group: Data, Problem: Problem{Severity: Warning, Remedy: "Remove the cause, and take a backup", Command: "backup NAME"},
+	Group: Data, Problem: Problem{
+		Severity: Warning, Remedy: "Remove the cause, and take a backup", Command: "backup NAME",
+		Names: "BackupFailed, HookFailed, Inconsistent, LinkOutsidePaths, Overdue, PathMissing, RepositoryFull, RepositoryMissing, StorageUnavailable, WrongPassword",
+	},
 }, {
 	When: When{Condition: v1alpha1.ConditionReceiptCurrent, Status: isFalse}, Owner: requester,
-	Group: Contract, Problem: Problem{Severity: Warning, Remedy: "Ask the host why the guest's address or host key has changed"},
+	Copied: []string{v1alpha1.ReasonReceiptChanged},
+	Group:  Contract, Problem: Problem{Severity: Warning, Names: "ReceiptChanged", Remedy: "Ask the host why the guest's address or host key has changed"},
 }, {
 	When: When{Condition: v1alpha1.ConditionPeersCurrent, Status: isFalse}, Owner: delivery,
-	Group: Contract, Problem: Problem{After: Patience, Severity: Warning, Remedy: "Log in, and check that /etc/infra is writable", Command: "ssh NAME"},
+	Copied: []string{v1alpha1.ReasonPeersNotDelivered},
+	Group:  Contract, Problem: Problem{After: Patience, Severity: Warning, Names: "PeersNotDelivered", Remedy: "Log in, and check that /etc/infra is writable", Command: "ssh NAME"},
 }}
 
 // deliveryRules returns the rules for the condition of the keys, the connections or the Secret.
@@ -172,8 +198,8 @@ func deliveryRules(condition string) []Rule {
 		rules = append(rules, undelivered)
 	case v1alpha1.ConditionSecretCurrent:
 		rules = append(rules,
-			with(v1alpha1.ReasonSecretMissing, Problem{Severity: Warning, Remedy: "Create the Secret, and allow the controller to read it"}),
+			with(v1alpha1.ReasonSecretMissing, Problem{Severity: Warning, Remedy: createSecret}),
 			with(v1alpha1.ReasonSecretHookFailed, Problem{Severity: Critical, Remedy: "Log in, and run the hook to see its output. It is retried until it succeeds", Command: "ssh NAME"}))
 	}
-	return append(rules, with("", Problem{After: time.Minute, Severity: Critical, Remedy: "Check that the guest answers and has free disk space", Command: "ssh NAME"}))
+	return append(rules, with("", Problem{After: time.Minute, Severity: Critical, Names: "NotDelivered", Remedy: "Check that the guest answers and has free disk space", Command: "ssh NAME"}))
 }

@@ -60,7 +60,7 @@ func TestConnectionFollowsADrainAndOutlivesTheRequester(t *testing.T) {
 	first.Run(t, "infra", "host", "drain", "--after=1h", "--reason=Repairs")
 	w.Await("infra/shop", `.status.contracts[?(@.name=="db")].winner`, second.Account.DID)
 	require.Equal(t, "first\nmoved\n", w.Shell(inWeb+add+"moved"))
-	require.Contains(t, w.Shell("kubectl infra resize shop/db --memory 2Gi --timeout 3m"), "loses all files outside /srv/db")
+	require.Equal(t, 1, strings.Count(w.Shell("kubectl infra resize shop/db --memory 2Gi --timeout 3m"), "Warning: "))
 	w.Shell(inWeb + add + "resized")
 
 	w.Shell("kubectl infra delete shop/web && kubectl infra undelete shop/web && kubectl infra status")

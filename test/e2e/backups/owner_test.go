@@ -60,7 +60,7 @@ func (o *owner) awaitStatus(count int, text string) []problem.Problem {
 		code := kubectlinfra.Run(o.t.Context(), args, kubectlinfra.Streams{Out: &out, Err: &out, Clock: o.clock})
 		list.Items = nil
 		require.NoError(o.t, json.Unmarshal(out.Bytes(), &list), out.String())
-		require.Equal(o.t, min(len(list.Items), 1), code)
+		require.Equal(o.t, len(list.Items) > 0, code == 1, "the exit code is %d", code)
 		if len(list.Items) != count || !strings.Contains(out.String(), text) {
 			return errors.New(out.String())
 		}

@@ -77,7 +77,7 @@ notify:
   secretName: ""
   # Format of the messages: text for ntfy, or json for a Slack-compatible webhook.
   format: text
-  # Secret whose key url contains the URL that is requested every five minutes.
+  # Secret whose key url contains the URL that is requested every four minutes.
   pingSecretName: ""
 gateway:
   # Serve the routes of deployments on every controller replica, behind the Service infra-gateway.
