@@ -19,6 +19,11 @@ echo nameserver ` + servers + ` >/etc/resolv.conf # the test image has no resolv
 guest() { kubectl-infra ssh web -- "$@"; }
 redis() { guest "exec 3<>/dev/tcp/127.0.0.1/6379; printf '$1\r\nQUIT\r\n' >&3; cat <&3"; }
 started() { guest 'stat -c %i /run/systemd/private; systemctl show --property=MainPID docker'; }
+# The status command waits only five seconds, which an emulated machine can exceed right after a start.
+healthy() {
+  for i in $(seq 10); do infra-apiserver standalone status >status && return; cat status; sleep 10; done
+  return 1
+}
 check() {
   for i in $(seq 100); do redis 'GET key' | grep -q kept && return; sleep 3; done
   return 1
@@ -40,8 +45,8 @@ if systemctl start infra-apiserver; then exit 1; fi
 printf 'y\ny\n\ny\n\n\ny\n' | script -qec "infra-apiserver standalone setup dave.test --password-file password --image $(cat image) \
   --acme-directory https://` + acmeHost + testpebble.DirectoryPath + `" | tee /dev/stderr | grep 'run as containers' >/dev/null
 systemctl is-enabled infra-apiserver
-infra-apiserver standalone status | tee /dev/stderr | grep 'serves HTTPS at' >/dev/null
-infra-apiserver standalone status
+healthy
+grep 'serves HTTPS at' status
 for program in infra-apiserver kubectl-infra; do
   . /usr/share/bash-completion/completions/$program
   complete -p $program
@@ -82,7 +87,7 @@ echo all checks passed
 	rebootScript = packageFunctions + `
 systemctl start infra-apiserver
 check
-infra-apiserver standalone status
+healthy
 echo all checks passed
 `
 )
