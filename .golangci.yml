@@ -184,6 +184,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/client
             - socialweb.computer/infra-apiserver/internal/compose
             - socialweb.computer/infra-apiserver/internal/console
+            - socialweb.computer/infra-apiserver/internal/gateway/proxy
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/guest/project
             - socialweb.computer/infra-apiserver/internal/guest/redact

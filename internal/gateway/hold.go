@@ -50,23 +50,6 @@ type outage struct {
 	answered bool
 }
 
-// await holds a request, and returns nil if its service answers in time.
-func (d *delivery) await(o *outage) *proxy.Error {
-	select {
-	case <-o.done:
-		if o.answered {
-			return nil
-		}
-	case <-time.After(time.Until(d.deadline)):
-	case <-d.ctx.Done():
-		return causeOf(d.ctx)
-	}
-	if d.gateway.routes.guestFor(d.stream.host) == nil {
-		return errNoGuest
-	}
-	return proxy.ErrBadGateway
-}
-
 // outageOf returns the outage of a service, or nil. It starts one if the contract, which can be nil, is not the one
 // that answered last. The caller holds the lock.
 func (g *Gateway) outageOf(ctx context.Context, k serviceKey, contract *v1alpha1.ComputeContract) *outage {
@@ -163,6 +146,23 @@ type delivery struct {
 	sent int
 	// repeat is true if the last attempt has written no response.
 	repeat bool
+}
+
+// await holds a request, and returns nil if its service answers in time.
+func (d *delivery) await(o *outage) *proxy.Error {
+	select {
+	case <-o.done:
+		if o.answered {
+			return nil
+		}
+	case <-time.After(time.Until(d.deadline)):
+	case <-d.ctx.Done():
+		return causeOf(d.ctx)
+	}
+	if d.gateway.routes.guestFor(d.stream.host) == nil {
+		return errNoGuest
+	}
+	return proxy.ErrBadGateway
 }
 
 func (d *delivery) Answered() {

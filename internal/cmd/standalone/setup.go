@@ -184,18 +184,26 @@ func (s *setup) checkFlags() (err error) {
 		return errors.New("--start requires a systemd unit, which root has only for the default configuration file: remove --start or --config")
 	case !s.offer && !s.request && (!installed || !s.changesSettings()):
 		return errors.New("specify --request-from HANDLE to request guests, --offer-to HANDLE to offer them, or both")
+	case s.config.Port < 1 || s.config.Port > 65535:
+		return fmt.Errorf("--port %d: must be from 1 to 65535", s.config.Port)
+	}
+	_, dataDir := s.defaultPaths()
+	if s.config.DataDir, err = filepath.Abs(cmp.Or(s.config.DataDir, dataDir)); err != nil {
+		return err
+	}
+	return s.checkHostFlags()
+}
+
+func (s *setup) checkHostFlags() error {
+	switch {
 	case (s.relay == "") != (s.relayKey == ""):
 		return errors.New("--relay and --relay-key must be used together: specify the relay, and a private key that it accepts")
 	case !s.offer && s.hostOptions != (hostOptions{}):
 		return errors.New("--provider, --relay, --relay-key, --address, --ports and --image apply only to an offer: add --offer-to HANDLE, or remove them")
 	case s.provider != "" && s.provider != qemu.Name && s.provider != container.Name:
 		return fmt.Errorf("--provider %q: must be qemu or container", s.provider)
-	case s.config.Port < 1 || s.config.Port > 65535:
-		return fmt.Errorf("--port %d: must be from 1 to 65535", s.config.Port)
 	}
-	_, dataDir := s.defaultPaths()
-	s.config.DataDir, err = filepath.Abs(cmp.Or(s.config.DataDir, dataDir))
-	return err
+	return nil
 }
 
 // changesSettings reports whether the flags change something else than the roles.

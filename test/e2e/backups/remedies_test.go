@@ -71,7 +71,7 @@ func TestTheCommandsOfAProblemEndIt(t *testing.T) {
 			o.Shell("kubectl infra ssh web -- mv /srv/notes /srv/aside && ! kubectl infra backup web")
 			o.obey(v1alpha1.ReasonPathMissing, func() { o.ssh("web", "mv /srv/aside /srv/notes") })
 		},
-		"MoveBlocked": func(t *testing.T, o *owner) {
+		"MoveBlocked": func(_ *testing.T, o *owner) {
 			o.startNotesGuest()
 			o.Shell("! kubectl infra move web --timeout 2s --to " + o.hostDIDs()[1])
 			o.obey(v1alpha1.ReasonMoveBlocked, func() { o.Await("infra/web", ".status.states[0].state", string(v1alpha1.GuestMoveBlocked)) })
