@@ -50,6 +50,9 @@ func (s *Store) Foresee(ctx context.Context, key string, obj runtime.Object) err
 	default:
 		_, _, _, err = s.bind(ctx, ref, obj)
 	}
+	if errors.Is(err, ErrNoSuchRepo) { // Rehearse warns about it.
+		return nil
+	}
 	return s.fail(err, ref)
 }
 
