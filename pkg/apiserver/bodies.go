@@ -40,7 +40,7 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 		if err != nil {
 			rest = failedBody{err}
 		}
-		if (apply || whole) && info.Subresource == "" && (info.Resource == "infras" || info.Resource == "ephemeralinfras") {
+		if info.Subresource == "" && (info.Resource == "infras" || info.Resource == "ephemeralinfras") {
 			r = r.WithContext(deployment.WithBody(r.Context(), body))
 		}
 		canonical, err := canonicalQuantities(body)

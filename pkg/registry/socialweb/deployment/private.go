@@ -29,6 +29,7 @@ func complete(ctx context.Context, spec, old *socialweb.InfraSpec, manifest bool
 		keepDeletionPolicy(ctx, spec, old)
 	}
 	switch {
+	case spec.Record != nil && old.Record == nil && requestFieldsFrom(ctx).patchesPrivate: // Validation rejects this contradiction.
 	case spec.Record != nil && old.Record == nil, spec.Record != nil && !ptr.Deref(spec.Private, false):
 		spec.Private = nil // A patch that adds a binding still contains the old value of private.
 	case spec.Record != nil && apiequality.Semantic.DeepEqual(spec.Record, old.Record):

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"k8s.io/apiserver/pkg/endpoints/request"
 	"sigs.k8s.io/yaml"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
@@ -17,24 +18,29 @@ type requestFields struct {
 	noRecord bool
 	// policyOmitted is true if spec.record has no deletionPolicy.
 	policyOmitted bool
+	// patchesPrivate is true if a patch contains `private: true`. In an update, that may only be the old value.
+	patchesPrivate bool
 }
 
 type requestFieldsKey struct{}
 
-// WithBody returns a context that carries the requestFields of a request body. The body must
-// contain a whole deployment.
+// WithBody returns a context that carries the requestFields of a request body. The body is
+// a deployment or a patch.
 func WithBody(ctx context.Context, body []byte) context.Context {
 	read := yaml.Unmarshal
 	if bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
 		read = func(data []byte, to any, _ ...yaml.JSONOpt) error { return json.Unmarshal(data, to) }
 	}
 	var o struct {
-		Spec struct{ Record json.RawMessage }
+		Spec struct{ Record, Private json.RawMessage }
 	}
 	if err := read(body, &o); err != nil {
 		return ctx // The decoder reports malformed input.
 	}
 	s := requestFields{noRecord: string(o.Spec.Record) == "null"}
+	if info, ok := request.RequestInfoFrom(ctx); ok && info.Verb == "patch" {
+		s.patchesPrivate = string(o.Spec.Private) == "true"
+	}
 	var binding struct{ DeletionPolicy string }
 	s.policyOmitted = json.Unmarshal(o.Spec.Record, &binding) == nil && binding.DeletionPolicy == ""
 	return context.WithValue(ctx, requestFieldsKey{}, s)
