@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -99,8 +100,7 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *Deployment) (_ *Deplo
 		}
 	}
 	u.report("Starting the project")
-	u.Applied = true
-	if _, err := u.ask(ctx, g, project.Request{Operation: project.Await, SecretID: u.secretID()}); err != nil {
+	if err := u.awaitResult(ctx, g); err != nil {
 		return nil, err
 	}
 	u.Close()
@@ -207,9 +207,19 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 	}
 	u.Options.Contracts.DeliverSecret(ctx, guest)
 	u.report("Updating the project")
+	return d, u.awaitResult(ctx, u.Project.Guest())
+}
+
+// awaitResult waits until the runner has applied the revision, and until the guest's status shows the result.
+func (u *ProjectUpdate) awaitResult(ctx context.Context, g DeclaredGuest) error {
 	u.Applied = true
-	_, err = u.ask(ctx, u.Project.Guest(), project.Request{Operation: project.Await, SecretID: u.secretID()})
-	return d, err
+	_, err := u.ask(ctx, g, project.Request{Operation: project.Await, SecretID: u.secretID()})
+	if err == nil {
+		u.Options.Contracts.recheck(ctx, g, metav1.ConditionTrue)
+	} else if failure, ok := errors.AsType[*ProjectError](err); ok && failure.Outcome == project.Failed {
+		u.Options.Contracts.recheck(ctx, g, metav1.ConditionFalse)
+	}
+	return err
 }
 
 // prepare stages the revision, has its plan reviewed, and takes a backup. It returns false if the guest already

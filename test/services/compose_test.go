@@ -230,10 +230,12 @@ func (p *project) breakAndRollBack(t testing.TB) {
 	p.write(t, "miniflux.conf", fmt.Sprintf(projectConfig, "often"))
 	require.Regexp(t, `(?s)POLLING_FREQUENCY.*does not work: the service miniflux keeps restarting.*deploy miniflux --rollback`, p.failToDeploy(t))
 	backup.end = time.Now()
+	require.Contains(t, p.Do(t, "", "infra", "status").Out, "CheckFailed", "the status shows the result when deploy exits")
 	p.awaitUnhealthy(t, "the service miniflux")
 
 	offered := regexp.MustCompile(`kubectl infra restore miniflux --from (\w+)`).FindStringSubmatch(p.deploy(t, p.name, "--rollback"))
 	require.NotNil(t, offered)
+	require.NotContains(t, p.Do(t, "", "infra", "status").Out, "CheckFailed")
 	p.write(t, "miniflux.conf", fmt.Sprintf(projectConfig, "62"))
 	p.client.verify(t, old)
 	p.infra(t, "restore", "--from", offered[1])

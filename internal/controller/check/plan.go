@@ -19,6 +19,8 @@ type plan struct {
 	checks           []v1alpha1.Check
 	ports            []int32
 	maxPause         time.Duration
+	// request is the value of annotation.CheckNow.
+	request string
 }
 
 // planFor returns nil if the guest's services are not expected to run.
@@ -28,6 +30,7 @@ func planFor(c *v1alpha1.ComputeContract) *plan {
 		return nil
 	}
 	p := &plan{uid: c.UID, digest: compute.ChecksDigest(&c.Spec), endpoint: c.Status.Endpoint, checks: c.Spec.Checks, ports: routePorts(c)}
+	p.request = c.Annotations[annotation.CheckNow]
 	if c.Spec.Data != nil {
 		p.maxPause = c.Spec.Data.MaxPause()
 	}

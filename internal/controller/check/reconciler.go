@@ -56,6 +56,8 @@ type memory struct {
 	// monitor is nil while no checks may run.
 	monitor Monitor
 	plan    *plan
+	// requested is true if annotation.CheckNow has started the monitor.
+	requested bool
 	// interrupted is true from a stop or a fence until the status shows that the checks have started over.
 	interrupted  bool
 	writtenAt    time.Time
@@ -106,6 +108,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k key) (time.Time, error) {
 		return time.Time{}, r.save(ctx, c, next)
 	}
 	if m.monitor == nil {
+		m.requested = !startsOver && m.plan != nil && m.plan.request != p.request
 		m.monitor, m.plan = r.monitors(context.WithoutCancel(ctx), c, startingSince(next)), p
 	}
 	return r.report(ctx, m, c, next)
@@ -127,7 +130,7 @@ func startingSince(c *v1alpha1.ComputeContract) time.Time {
 // so that a guest cannot cause a write with each answer.
 func (r *Reconciler) report(ctx context.Context, m *memory, stored, next *v1alpha1.ComputeContract) (requeueAt time.Time, err error) {
 	checks, ports := m.monitor.Results()
-	reportChecks(next, checks)
+	reportChecks(next, checks, m.requested)
 	reportPorts(next, m.plan.ports, ports)
 	was := meta.FindStatusCondition(stored.Status.Conditions, v1alpha1.ConditionHealthy)
 	is := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionHealthy)

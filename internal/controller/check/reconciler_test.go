@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -43,6 +44,29 @@ func TestServiceStartsFailsAndRecovers(t *testing.T) {
 		require.Empty(t, w.stored.Status.Conditions)
 		require.Empty(t, w.stored.Status.ChecksDigest)
 		require.True(t, guestlogin.Ended(w.session))
+	})
+}
+
+func TestARequestedCheckCountsAtOnce(t *testing.T) {
+	simulate(t, func(_ *testing.T, w *world) {
+		request := func(token string, exitCode int) {
+			w.stored.Annotations, w.exitCode = map[string]string{annotation.CheckNow: token}, exitCode
+		}
+		w.exitCode = 1
+		w.after(time.Second, pending)
+		request("first deploy", 1)
+		w.after(0, unhealthy)
+		request("correction", 0)
+		w.after(0, healthy)
+		request("update", 1)
+		w.after(0, unhealthy)
+		request("rollback", 0)
+		w.after(0, healthy)
+
+		w.exitCode = 1 // The threshold applies again, also after a restart of the controller.
+		w.after(time.Minute, healthy)
+		w.restart()
+		w.after(time.Second, healthy)
 	})
 }
 

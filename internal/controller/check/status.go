@@ -46,12 +46,13 @@ func reportInterruption(c *v1alpha1.ComputeContract) {
 	}
 }
 
-// reportChecks leaves the condition unchanged while the results are incomplete.
-func reportChecks(c *v1alpha1.ComputeContract, results []Result) {
+// reportChecks leaves the condition unchanged while the results are incomplete. If the checks were requested,
+// the threshold for failures applies only after a check has passed.
+func reportChecks(c *v1alpha1.ComputeContract, results []Result, requested bool) {
 	starting := !startingSince(c).IsZero()
 	var failures []string
 	for i, r := range results {
-		if r.Verdict == Failing || starting && r.Failure != "" {
+		if r.Verdict == Failing || (starting || requested) && r.Failure != "" {
 			failures = append(failures, fmt.Sprintf("check %d (%s): %s", i+1, printable.Line(describe(&c.Spec.Checks[i])), r.Failure))
 		}
 	}
@@ -61,7 +62,7 @@ func reportChecks(c *v1alpha1.ComputeContract, results []Result) {
 		setHealthy(c, metav1.ConditionTrue, v1alpha1.ReasonChecksPassed, "")
 		c.Status.UnhealthySince = nil
 	case message == "":
-	case starting:
+	case starting && !requested:
 		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, message)
 	default:
 		setHealthy(c, metav1.ConditionFalse, v1alpha1.ReasonCheckFailed, message)

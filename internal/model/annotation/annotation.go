@@ -11,6 +11,9 @@ import (
 // the host's reason after the old guest has ended, and is only displayed.
 const Notice = "infra.socialweb.computer/notice"
 
+// CheckNow is the annotation whose change runs the checks of a ComputeContract at once. Their first failure then counts.
+const CheckNow = "infra.socialweb.computer/check-now"
+
 // Enabled reports whether a Boolean annotation is switched on. Earlier releases accepted any value
 // that is not empty, so only the usual words for false switch it off.
 func Enabled(value string) bool {

@@ -1,0 +1,36 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+)
+
+// recheckTimeout limits the wait for a controller that is stopped, or too old to know annotation.CheckNow.
+const recheckTimeout = 5 * time.Second
+
+// recheck runs a guest's checks at once if their stored result is not the expected one, and waits for that result.
+// It ignores errors, because the checks also run periodically.
+func (c *Client) recheck(ctx context.Context, g DeclaredGuest, expected metav1.ConditionStatus) {
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	request := rand.Text()
+	_ = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+		p, err := c.pair(ctx, g)
+		if err != nil || !p.running() {
+			return true, err
+		}
+		if stored := compute.Health(p.current); stored == nil || stored.Status == expected {
+			return true, nil
+		}
+		if p.current.Annotations[annotation.CheckNow] == request {
+			return false, nil
+		}
+		return false, c.Recovery().Instruct(ctx, p.current.Name, annotation.CheckNow, request)
+	})
+}
