@@ -95,7 +95,8 @@ func (g *Gateway) send(w http.ResponseWriter, r *http.Request, d *delivery) *pro
 		r.Header.Del("Authorization")
 	}
 	s.site.proxy.ServeRoute(w, r, proxy.Route{
-		Port: int(s.route.Port), Private: s.route.Access != v1alpha1.RoutePublic, AsLocalhost: s.route.AsLocalhost, Observer: d,
+		Port: int(s.route.Port), Private: s.route.Access != v1alpha1.RoutePublic, AsLocalhost: s.route.AsLocalhost,
+		SettleTime: g.settleTime, Observer: d,
 	})
 	return nil
 }

@@ -23,6 +23,8 @@ const (
 	holdTimeout = 30 * time.Second
 	// probeInterval is the pause between two probes, and probeTimeout limits each of them.
 	probeInterval, probeTimeout = 50 * time.Millisecond, 5 * time.Second
+	// settleTime is how long such a proxy may take to close a connection for which it finds no service.
+	settleTime = 20 * time.Millisecond
 	// maxSent limits the deliveries of a request without side effects, because that request may crash the service.
 	maxSent = 2
 )

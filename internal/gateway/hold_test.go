@@ -25,6 +25,8 @@ type restartable struct {
 	*httptest.Server
 	// down makes the proxy close each connection after it has read a request.
 	down atomic.Bool
+	// refuses makes the proxy close each new connection at once.
+	refuses atomic.Bool
 	// arrived counts the requests by method and path, also while the service is down.
 	arrived sync.Map
 }
@@ -48,6 +50,11 @@ func (s *restartable) listen(t *testing.T, address string) {
 	listener, err := net.Listen("tcp", address)
 	require.NoError(t, err)
 	s.Server = &httptest.Server{Listener: listener, Config: &http.Server{Handler: s}}
+	s.Config.ConnState = func(conn net.Conn, state http.ConnState) {
+		if state == http.StateNew && s.refuses.Load() {
+			_ = conn.Close()
+		}
+	}
 	s.Start()
 	t.Cleanup(s.Close)
 }
@@ -124,11 +131,7 @@ func TestARequestThatFindsTheOutageIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
 	s.down.Store(false)
 	w.get(http.StatusOK, "HEAD "+host+"/", header, "Connection: close")
 	s.Close()
-	w.gateway.mu.Lock()
-	for _, guest := range w.gateway.guests {
-		guest.site(host).proxy.Close()
-	}
-	w.gateway.mu.Unlock()
+	w.closeIdleConnections()
 	write := w.post("/write")
 	w.awaitHeld(1)
 	s.listen(t, s.Listener.Addr().String())
@@ -220,4 +223,27 @@ func TestHeldRequestsCountTowardTheLimit(t *testing.T) {
 	}
 	w.get(http.StatusServiceUnavailable, "GET "+host+"/", header)
 	w.get(http.StatusOK, "GET other.example.net/", header)
+}
+
+// Docker's proxy accepts a connection, and closes it at once while nothing listens in the container.
+func TestAWriteIsNotSentIntoAConnectionThatIsClosedAtOnce(t *testing.T) {
+	w, s := startRestartable(t, func(g *Gateway) {
+		patient(g)
+		g.settleTime = time.Second
+	})
+	s.refuses.Store(true)
+	w.closeIdleConnections()
+	write := w.post("/write")
+	w.awaitHeld(1)
+	s.refuses.Store(false)
+	w.echoed(write)
+	require.EqualValues(t, 1, s.count("POST /write").Load())
+}
+
+func (w *world) closeIdleConnections() {
+	w.gateway.mu.Lock()
+	defer w.gateway.mu.Unlock()
+	for _, guest := range w.gateway.guests {
+		guest.site(host).proxy.Close()
+	}
 }

@@ -65,6 +65,10 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
+	harmless := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.ContentLength == 0
+	if !harmless {
+		ctx = context.WithValue(ctx, settleTimeKey{}, route.SettleTime)
+	}
 	r = r.WithContext(ctx)
 	controller := http.NewResponseController(w)
 	body, repeats := &upload{timeout: p.StallTimeout, cancel: cancel}, false
@@ -125,7 +129,6 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 			page := ErrBadGateway
 			explained := errors.As(errors.Join(context.Cause(ctx), err), &page)
 			if silence, ok := errors.AsType[*unansweredError](err); ok && !explained && ctx.Err() == nil && route.Observer != nil {
-				harmless := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.ContentLength == 0
 				repeats = route.Observer.Unanswered(harmless || !silence.sent, silence.sent)
 			}
 			if !repeats {

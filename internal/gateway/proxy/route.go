@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Route describes how to forward a request.
@@ -15,6 +16,8 @@ type Route struct {
 	Private bool
 	// AsLocalhost presents the request as a port forward to localhost would.
 	AsLocalhost bool
+	// SettleTime is how long a new connection must stay open before it gets a request with side effects.
+	SettleTime time.Duration
 	// Observer, if set, learns whether the service answers.
 	Observer Observer
 }

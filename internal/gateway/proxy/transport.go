@@ -42,7 +42,7 @@ func newTransport(dial func(context.Context, int) (net.Conn, error)) transport {
 			if err != nil {
 				return nil, err
 			}
-			return &guestConn{Conn: conn}, nil
+			return settle(ctx, conn)
 		},
 		DisableCompression: true, MaxResponseHeaderBytes: MaxHeaderBytes, IdleConnTimeout: idleTimeout,
 		MaxIdleConns: poolSize, MaxIdleConnsPerHost: poolSize,
@@ -108,10 +108,17 @@ func forbidReplay(h http.Header) {
 type guestConn struct {
 	net.Conn
 	received atomic.Int64
+	// firstRead, unless it is nil, delivers the result of the read that settle has started.
+	firstRead chan firstByte
 }
 
-func (c *guestConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
+func (c *guestConn) Read(p []byte) (n int, err error) {
+	if c.firstRead != nil && len(p) > 0 {
+		first := <-c.firstRead
+		n, err, c.firstRead = copy(p, first.data), first.err, nil
+	} else {
+		n, err = c.Conn.Read(p)
+	}
 	c.received.Add(int64(n))
 	return n, err
 }

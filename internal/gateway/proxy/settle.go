@@ -1,0 +1,39 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+)
+
+// settleTimeKey is the context key for Route.SettleTime, if it applies to the request.
+type settleTimeKey struct{}
+
+type firstByte struct {
+	data []byte
+	err  error
+}
+
+// settle returns an error if a new connection ends within the request's settle time. The request is then still unsent.
+func settle(ctx context.Context, conn net.Conn) (net.Conn, error) {
+	duration, _ := ctx.Value(settleTimeKey{}).(time.Duration)
+	if duration == 0 {
+		return &guestConn{Conn: conn}, nil
+	}
+	read := make(chan firstByte, 1)
+	go func() { // SSH channels have no deadlines. The read ends with the connection at the latest.
+		data := make([]byte, 1)
+		n, err := conn.Read(data)
+		read <- firstByte{data[:n], err}
+	}()
+	select {
+	case <-time.After(duration):
+	case first := <-read:
+		if first.err != nil {
+			return nil, errors.Join(first.err, conn.Close())
+		}
+		read <- first
+	}
+	return &guestConn{Conn: conn, firstRead: read}, nil
+}
