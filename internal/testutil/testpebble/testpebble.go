@@ -4,9 +4,12 @@ package testpebble
 import (
 	"io"
 	"log"
+	"maps"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,7 +51,7 @@ func New(t testing.TB, o Options) *Pebble {
 	authority := ca.New(quiet, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: uint64(o.Lifetime.Seconds())}})
 	validator := va.New(quiet, o.HTTPPort, o.HTTPSPort, false, resolveAll(t, o.Address), store)
 	front := wfe.New(quiet, store, validator, authority, []string{"pebble.letsencrypt.org"}, false, false, 1, 1)
-	return &Pebble{Handler: front.Handler(), Root: authority.GetRootCert(0).PEM()}
+	return &Pebble{Handler: withConnectionErrors(front.Handler()), Root: authority.GetRootCert(0).PEM()}
 }
 
 // resolveAll starts a nameserver that gives every name one IPv4 address. Pebble queries it over TCP.
@@ -64,4 +67,20 @@ func resolveAll(t testing.TB, address string) string {
 	}))
 	t.Cleanup(func() { _ = listener.Close() })
 	return listener.Addr().String()
+}
+
+// withConnectionErrors corrects the type of one error. Pebble reports a closed port as "connection" in the HTTP
+// challenge, as RFC 8555 does, but as "unauthorized" in the TLS challenge. A client tries them in any order.
+func withConnectionErrors(pebble http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response := httptest.NewRecorder()
+		pebble.ServeHTTP(response, r)
+		body := response.Body.String()
+		if strings.Contains(body, "Failed to connect to ") {
+			body = strings.ReplaceAll(body, "acme:error:unauthorized", "acme:error:connection")
+		}
+		maps.Copy(w.Header(), response.Header())
+		w.WriteHeader(response.Code)
+		_, _ = io.WriteString(w, body)
+	})
 }
