@@ -21,7 +21,7 @@ spec:
   resources:
   - group: socialweb.computer
     name: atprotorepos
-    schema: v1alpha1-312d95e9.atprotorepos.socialweb.computer
+    schema: v1alpha1-3a0ee682.atprotorepos.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

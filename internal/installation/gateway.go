@@ -3,20 +3,12 @@ package installation
 import (
 	"context"
 	"net"
-	"time"
 
-	"k8s.io/apimachinery/pkg/api/equality"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/util/retry"
-	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/gateway/certificates"
 	"socialweb.computer/infra-apiserver/internal/relay"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
-	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
 // Gateway configures the gateway. The caller also sets Controllers.GatewayURL.
@@ -76,56 +68,6 @@ func startGateway(ctx context.Context, running *runGroup, server *rest.Config, c
 		return c.Gateway.Listener.Addr().String() + ", for " + c.Controllers.GatewayURL, nil
 	case <-ctx.Done():
 		return "", ctx.Err()
-	}
-}
-
-// reportCertificates keeps status.https of the AtprotoRepo up to date until ctx is canceled.
-func reportCertificates(ctx context.Context, server *rest.Config, manager *certificates.Manager) {
-	for ctx.Err() == nil {
-		failures := manager.Failures()
-		status := &v1alpha1.HTTPSStatus{Failures: failures[:min(len(failures), validation.MaxCertificateFailures)]}
-		var retryAfter <-chan time.Time
-		if err := setHTTPSStatus(ctx, server, status); err != nil {
-			klog.FromContext(ctx).V(1).Info("Failed to report the certificates", "err", err)
-			retryAfter = time.After(5 * time.Second)
-		}
-		select {
-		case <-ctx.Done():
-		case <-retryAfter:
-		case <-manager.Changed():
-		}
-	}
-}
-
-// setHTTPSStatus sets status.https of the AtprotoRepo, or removes it if status is nil.
-func setHTTPSStatus(ctx context.Context, server *rest.Config, status *v1alpha1.HTTPSStatus) error {
-	api, err := typed.NewForConfig(server)
-	if err != nil {
-		return err
-	}
-	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-		repo, err := api.AtprotoRepos().Get(ctx, RepoName, metav1.GetOptions{})
-		if err != nil || equality.Semantic.DeepEqual(repo.Status.HTTPS, status) {
-			return err
-		}
-		repo.Status.HTTPS = status
-		_, err = api.AtprotoRepos().UpdateStatus(ctx, repo, metav1.UpdateOptions{FieldManager: "infra-gateway"})
-		return err
-	})
-}
-
-// reportNoHTTPS replaces the status of an earlier run if the gateway, which can be nil, does not serve HTTPS.
-func reportNoHTTPS(ctx context.Context, server *rest.Config, g *Gateway) {
-	var status *v1alpha1.HTTPSStatus
-	switch {
-	case g == nil:
-	case g.HTTPS != nil:
-		return
-	case g.HTTPSErr != nil:
-		status = &v1alpha1.HTTPSStatus{Failures: []v1alpha1.CertificateFailure{{Host: "*", Reason: v1alpha1.ReasonListenFailed, Message: g.HTTPSErr.Error()}}}
-	}
-	if err := setHTTPSStatus(ctx, server, status); err != nil {
-		klog.FromContext(ctx).Error(err, "Failed to report the state of HTTPS")
 	}
 }
 

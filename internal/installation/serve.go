@@ -103,7 +103,11 @@ func (in *Installation) Serve(ctx context.Context, c Components) (err error) {
 	if err := in.startControllers(ctx, running, server, &c); err != nil {
 		return err
 	}
-	reportNoHTTPS(ctx, server, c.Gateway)
+	running.start(ctx, "status of HTTPS", func(ctx context.Context) error {
+		reportNoHTTPS(ctx, server, c.Gateway)
+		<-ctx.Done()
+		return nil
+	})
 	if c.Gateway != nil {
 		info.Gateway = c.Gateway.Listener.Addr().String()
 		if err := steps.Do(ctx, "gateway", func(ctx context.Context) (string, error) { return startGateway(ctx, running, server, &c) }); err != nil {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -25,6 +27,7 @@ func (w *Workspace) ofRoutes(d *client.Deployment, s Subject) *Problem {
 
 // certificateRemedies has the remedy for each reason of a CertificateFailure.
 var certificateRemedies = map[string]string{
+	v1alpha1.ReasonCertificatePending:    "Wait. The request takes up to two minutes",
 	v1alpha1.ReasonDNSRecordMissing:      "Point the name's DNS record to the installation's machine" + retried,
 	v1alpha1.ReasonValidationUnreachable: "Check that the name's A and AAAA records point to the installation's machine, and open its ports 80 and 443" + retried,
 	v1alpha1.ReasonWrongServer:           "Another server answers at that name. Point its A and AAAA records to the installation's machine" + retried,
@@ -57,4 +60,17 @@ func (w *Workspace) ofCertificates(d *client.Deployment, s Subject, now time.Tim
 		}
 	}
 	return problems
+}
+
+// RouteFaults describes the faults of a route that its deployment does not show.
+func (w *Workspace) RouteFaults(d *client.Deployment, r v1alpha1.Route) (faults []string) {
+	if client.CertificateFailure(w.Repos, r.Host) != nil {
+		faults = append(faults, "the certificate is missing or expires soon: see kubectl infra status")
+	}
+	for _, g := range client.Summarize(d, false, w.Contracts) {
+		if closed := compute.Condition(g.Current, v1alpha1.ConditionRoutesOpen, isFalse); closed != nil && g.Contract == r.Contract {
+			faults = append(faults, printable.Line(closed.Message))
+		}
+	}
+	return faults
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -37,4 +38,13 @@ func TestCertificatesOfRoutesAreProblems(t *testing.T) {
 		assert.Contains(t, got[0].Message, "app.example.net")
 		assert.NotEmpty(t, got[0].Remedy)
 	}
+}
+
+func TestAClosedPortIsAFaultOfItsGuestsRoutes(t *testing.T) {
+	w, infra, cc := runningGuest()
+	d, route := client.AsDeployment(infra), v1alpha1.Route{Contract: infra.Spec.Contracts[0].Name}
+	assert.Empty(t, w.RouteFaults(d, route))
+	cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionRoutesOpen, Status: isFalse, Message: "nothing listens"}}
+	assert.Equal(t, []string{"nothing listens"}, w.RouteFaults(d, route))
+	assert.Empty(t, w.RouteFaults(d, v1alpha1.Route{Contract: "other"}))
 }

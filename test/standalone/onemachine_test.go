@@ -39,8 +39,9 @@ func testOneMachine(t *testing.T, w *world) {
 		return withoutKubectl + command
 	}
 	// Only the simulated internet requires these flags.
+	authority := " --acme-directory https://" + acmeHost + testpebble.DirectoryPath
 	setup := strings.Replace(documented("sudo infra-apiserver standalone setup alice.example.com"), "alice.example.com", w.account("erin").Handle, 1) +
-		" --acme-directory https://" + acmeHost + testpebble.DirectoryPath + " --image " + filepath.Join(w.root, "bin", "machine", "services-installed.qcow2")
+		authority + " --image " + filepath.Join(w.root, "bin", "machine", "services-installed.qcow2")
 	answers := map[string]string{
 		"Run your own services": "y", "Serve HTTPS?": "y", "Email address": "erin@example.com", "Use containers?": "y",
 		"URL or directory for backups": "https://" + bucketHost + "/" + tests3.Bucket, "Access key ID": tests3.AccessKeyID,
@@ -80,6 +81,12 @@ func testOneMachine(t *testing.T, w *world) {
 	m.converse(documented("kubectl-infra recover"), map[string]string{"Recovery key": key + "\n", "switched off for good": "y"})
 	m.await(visit+"/ && "+visit+"/posts/first", "second version\nkept\n")
 	m.run("infra-apiserver standalone status")
+
+	// An installation without a gateway gets one with a single command.
+	m.run(`sed -i '/^gateway:/,/^[^ ]/ {/^gateway:/d; /^ /d}' /etc/infra-apiserver/standalone.yaml; systemctl restart infra-apiserver`)
+	require.NotContains(t, m.run("infra-apiserver standalone status || true"), "It serves HTTPS")
+	m.run("infra-apiserver standalone setup --https --start" + authority)
+	require.Equal(t, "second version\n", sh(t, visit))
 }
 
 // newServer returns a machine at serverAddress.

@@ -66,6 +66,7 @@ var shims = map[string]string{
   pid=$(cat ~/service.pid) && kill "$pid"
   while grep -qs '^State:.[^Z]' "/proc/$pid"/task/*/status; do sleep 0.1; done
   rm ~/service.log ;;
+"restart infra-apiserver") "$0" stop infra-apiserver && "$0" start infra-apiserver ;;
 "reload ssh") ;; # the test restarts sshd
 *) echo "unexpected arguments: $*" >&2; exit 1 ;;
 esac`,

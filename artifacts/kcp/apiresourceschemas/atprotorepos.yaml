@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-312d95e9.atprotorepos.socialweb.computer
+  name: v1alpha1-3a0ee682.atprotorepos.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -241,7 +241,8 @@ spec:
                         format: date-time
                         type: string
                       host:
-                        description: host is the host of a route, or "*" for all routes.
+                        description: host is the host of a route, or "*" for all other
+                          routes.
                         type: string
                       lastAttemptTime:
                         description: lastAttemptTime is when a request to the certificate
@@ -253,8 +254,9 @@ spec:
                           certificate authority.
                         type: string
                       reason:
-                        description: reason is DNSRecordMissing, ValidationUnreachable,
-                          WrongServer, AuthorityLimit, ListenFailed or CertificateFailed.
+                        description: reason is CertificatePending, DNSRecordMissing,
+                          ValidationUnreachable, WrongServer, AuthorityLimit, ListenFailed
+                          or CertificateFailed.
                         type: string
                     required:
                     - host

@@ -60,7 +60,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 			case o.port != 0:
 				return o.expose(cmd.Context(), c)
 			}
-			return o.list(cmd.Context(), c)
+			return o.list(cmd.Context(), f)
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),
 	}
@@ -196,7 +196,7 @@ func (o *exposeOptions) expose(ctx context.Context, c *client.Client) error {
 		note += "\nThe development server serves only names below localhost by itself, so this name requires a DNS record and an HTTPS proxy."
 	}
 	note = fmt.Sprintf("%s leads to port %d of %s. %s", r.URL, r.Port, r.Guest, note)
-	if err = o.awaitName(ctx, c, r); err != nil {
+	if err = o.awaitName(ctx, c, r, url); err != nil {
 		note = "The route stays, and works as soon as you have removed the cause below. Its address is:"
 	}
 	return errors.Join(o.printURL(r, note, url), err)
@@ -230,17 +230,19 @@ func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client) error
 	return err
 }
 
-func (o *exposeOptions) list(ctx context.Context, c *client.Client) error {
+func (o *exposeOptions) list(ctx context.Context, f *factory) error {
+	c, w, err := f.workspace(ctx)
+	if err != nil {
+		return err
+	}
 	t, err := c.Routes(ctx)
 	if err != nil {
 		return err
 	}
 	_, routes, err := o.selected(ctx, t)
-	repos := readRepos(ctx, c)
 	for i := range routes {
-		if r := &routes[i]; client.CertificateFailure(repos, r.Host) != nil {
-			r.Problems = append(r.Problems, "the certificate is missing or expires soon: see kubectl infra status")
-		}
+		r := &routes[i]
+		r.Problems = append(r.Problems, w.RouteFaults(r.Deployment, r.Route)...)
 	}
 	switch {
 	case err != nil:

@@ -7,10 +7,12 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
@@ -39,28 +41,36 @@ type visitResult struct {
 	err error
 }
 
-// readRepos ignores errors, because a user who may edit routes need not be allowed to read accounts.
-func readRepos(ctx context.Context, c *client.Client) []v1alpha1.AtprotoRepo {
+// readRepos returns nothing if the user may not read accounts, which the editing of routes does not require.
+func readRepos(ctx context.Context, c *client.Client) ([]v1alpha1.AtprotoRepo, error) {
 	list, err := c.FailFast().API.AtprotoRepos().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil
+	if apierrors.IsForbidden(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("the state of the certificates is unknown: %w", err)
 	}
-	return list.Items
+	return list.Items, nil
 }
 
-// awaitName waits until a route answers over HTTPS, if the gateway obtains its own certificates.
-func (o *exposeOptions) awaitName(ctx context.Context, c *client.Client, r client.Route) error {
-	ctx, cancel := context.WithTimeout(ctx, o.timeout)
-	defer cancel()
-	repos := readRepos(ctx, c)
-	if o.timeout <= 0 || !client.ObtainsCertificates(repos) {
+// awaitName waits until a route answers over HTTPS, if the gateway obtains its own certificates. The link is the
+// route's URL, or a new link to it.
+func (o *exposeOptions) awaitName(ctx context.Context, c *client.Client, r client.Route, link string) error {
+	if o.timeout <= 0 {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	repos, err := readRepos(ctx, c)
+	if !client.ObtainsCertificates(repos) {
+		return err
+	}
 	fmt.Fprintf(o.Err, "Waiting until %s answers.\n", r.Host)
+	_, token, _ := strings.Cut(link, "?token=")
 	w := nameWait{host: r.Host, earlier: client.CertificateFailure(repos, r.Host)}
-	err := wait.PollUntilContextCancel(ctx, namePollInterval, true, func(ctx context.Context) (bool, error) {
-		visit, failure := visitName(ctx, r.URL), client.CertificateFailure(readRepos(ctx, c), r.Host)
-		return ctx.Err() == nil && w.observe(visit, failure, o.Clock.Now()), nil
+	err = wait.PollUntilContextCancel(ctx, namePollInterval, true, func(ctx context.Context) (bool, error) {
+		visit := visitName(ctx, r.URL, token)
+		repos, _ := readRepos(ctx, c) // In an outage, the visit alone decides.
+		return ctx.Err() == nil && w.observe(visit, client.CertificateFailure(repos, r.Host), o.Clock.Now()), nil
 	})
 	switch {
 	case w.cause != nil:
@@ -83,10 +93,11 @@ type nameWait struct {
 
 // observe reports whether further waiting is useless.
 func (w *nameWait) observe(visit visitResult, failure *v1alpha1.CertificateFailure, now time.Time) bool {
+	pending := failure != nil && failure.Reason == v1alpha1.ReasonCertificatePending
 	switch {
 	case visit.reach == reachedService:
 		w.cause = nil
-		return true
+		return !pending // The next command must not show a problem.
 	case visit.reach == reachedGateway:
 		w.cause = fmt.Errorf("the service behind %s does not answer (%w): check the port. For a Compose project, it is the first number in an entry of ports", w.host, visit.err)
 		return true
@@ -95,7 +106,7 @@ func (w *nameWait) observe(visit visitResult, failure *v1alpha1.CertificateFailu
 		w.cause = fmt.Errorf("%s. %s", p.Message, p.Remedy)
 		// A visit that reaches the gateway makes it try again soon.
 		retries := visit.reach == reachedPort && failure.Reason != v1alpha1.ReasonAuthorityLimit && failure.Reason != v1alpha1.ReasonListenFailed
-		return !retries || !equality.Semantic.DeepEqual(failure, w.earlier)
+		return !pending && (!retries || !equality.Semantic.DeepEqual(failure, w.earlier))
 	case visit.reach == reachedNothing:
 		w.cause = fmt.Errorf("%s is not reachable from here (%w): point its DNS record to the installation's machine, and open port 443", w.host, visit.err)
 	default:
@@ -104,17 +115,17 @@ func (w *nameWait) observe(visit visitResult, failure *v1alpha1.CertificateFailu
 	return false
 }
 
-// visitName requests a route's front page without a token.
-func visitName(ctx context.Context, url string) visitResult {
+// visitName requests a route's front page. Without a token, a private route counts as working if the gateway answers.
+func visitName(ctx context.Context, url, token string) visitResult {
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{TLSHandshakeStart: func() { connected.Store(true) }})
 	// A gateway answers this path itself, so it shows whether the name still leads to another server.
-	status, fromGateway, err := head(ctx, url+".infra/")
+	status, fromGateway, err := head(ctx, url+".infra/", "")
 	if err == nil && !fromGateway {
 		return visitResult{reachedNothing, errors.New("another server answers")}
 	}
 	if err == nil {
-		status, fromGateway, err = head(ctx, url)
+		status, fromGateway, err = head(ctx, url, token)
 	}
 	switch {
 	case err != nil && connected.Load():
@@ -128,11 +139,12 @@ func visitName(ctx context.Context, url string) visitResult {
 }
 
 // head makes one request, and reports whether its response is an error page of a gateway.
-func head(ctx context.Context, url string) (status int, fromGateway bool, _ error) {
+func head(ctx context.Context, url, token string) (status int, fromGateway bool, _ error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, url, http.NoBody)
 	if err != nil {
 		return 0, false, err
 	}
+	request.Header.Set(proxy.TokenHeader, token)
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: proxy.ConnectTimeout}).DialContext,
 		TLSHandshakeTimeout: proxy.ConnectTimeout, DisableKeepAlives: true,

@@ -8,7 +8,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -27,7 +30,9 @@ func TestWaitForANameEndsWithItsCause(t *testing.T) {
 	}{
 		"the service answers":          {reachedService, earlier, true, ""},
 		"nothing listens in the guest": {reachedGateway, nil, true, "check the port"},
-		"the first attempt runs":       {reachedPort, nil, false, "no certificate that this machine trusts"},
+		"the first attempt runs":       {reachedNothing, failure(v1alpha1.ReasonCertificatePending, ""), false, "Wait"},
+		"the status lags":              {reachedService, failure(v1alpha1.ReasonCertificatePending, ""), false, ""},
+		"the authority is unknown":     {reachedPort, nil, false, "no certificate that this machine trusts"},
 		"only this client is cut off":  {reachedNothing, nil, false, "open port 443"},
 		"no DNS record":                {reachedNothing, failure(v1alpha1.ReasonDNSRecordMissing, ""), true, "Point the name's DNS record"},
 		"the port is still closed":     {reachedNothing, earlier, true, "open its ports 80 and 443"},
@@ -50,7 +55,10 @@ func TestVisitTellsTheGatewayFromOtherServers(t *testing.T) {
 	gateway := func(front http.Handler) http.Handler {
 		mux := http.NewServeMux()
 		mux.Handle("/.infra/", &proxy.Error{Status: http.StatusNotFound})
-		mux.Handle("/", front)
+		mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+			assert.Equal(t, "token", r.Header.Get(proxy.TokenHeader))
+			front.ServeHTTP(w, r)
+		})
 		return mux
 	}
 	for handler, want := range map[http.Handler]reach{
@@ -60,7 +68,20 @@ func TestVisitTellsTheGatewayFromOtherServers(t *testing.T) {
 		gateway(http.NotFoundHandler()):                        reachedService,
 	} {
 		server := httptest.NewServer(handler)
-		assert.Equal(t, want, visitName(t.Context(), server.URL+"/").reach)
+		assert.Equal(t, want, visitName(t.Context(), server.URL+"/", "token").reach)
 		server.Close()
 	}
+}
+
+func TestOnlyAMissingPermissionSkipsTheWaitForAName(t *testing.T) {
+	t.Parallel()
+	await := func(status int) error {
+		server := httptest.NewServer(&proxy.Error{Status: status})
+		defer server.Close()
+		c, err := client.New(&rest.Config{Host: server.URL})
+		require.NoError(t, err)
+		return (&exposeOptions{timeout: time.Minute}).awaitName(t.Context(), c, client.Route{}, "")
+	}
+	require.NoError(t, await(http.StatusForbidden))
+	require.ErrorContains(t, await(http.StatusServiceUnavailable), "the state of the certificates is unknown")
 }

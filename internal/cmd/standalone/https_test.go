@@ -65,6 +65,7 @@ func TestATakenHTTPSPortIsAProblem(t *testing.T) {
 	}
 	m.start()
 	require.Contains(t, m.needsAttention(), fmt.Sprint("another program uses port ", m.https.Port))
+	require.Eventually(t, func() bool { return reported() != nil }, testwait.Timeout, 10*time.Millisecond)
 	require.Equal(t, v1alpha1.ReasonListenFailed, reported().Failures[0].Reason)
 
 	m.stop()
@@ -76,7 +77,7 @@ func TestATakenHTTPSPortIsAProblem(t *testing.T) {
 	m.stop()
 	m.edit(https, "")
 	m.start()
-	require.Nil(t, reported())
+	require.Eventually(t, func() bool { return reported() == nil }, testwait.Timeout, 10*time.Millisecond)
 }
 
 func TestSetupAsksAgainAfterASlip(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
 // DefaultDirectory is the ACME directory of Let's Encrypt.
@@ -55,10 +56,12 @@ type Manager struct {
 	workers sync.WaitGroup
 	changed chan struct{}
 
-	// updating serializes SetHosts.
+	// updating makes SetHosts atomic for Failures, and guards wanted, which is nil before the first call.
 	updating sync.Mutex
-	mu       sync.Mutex
-	hosts    map[string]*host
+	wanted   sets.Set[string]
+
+	mu    sync.Mutex
+	hosts map[string]*host
 }
 
 // New returns a Manager without hosts. The caller must close it.
@@ -97,6 +100,11 @@ func (m *Manager) SetHosts(names []string) {
 	m.updating.Lock()
 	defer m.updating.Unlock()
 	wanted := sets.New(names...)
+	if m.wanted != nil && m.wanted.Equal(wanted) {
+		return
+	}
+	m.wanted = wanted
+	defer notify(m.changed)
 	for _, h := range m.all() {
 		if !wanted.Has(h.name) {
 			m.remove(h)
@@ -115,7 +123,13 @@ func (m *Manager) add(name string) {
 	m.mu.Lock()
 	m.hosts[name] = h
 	m.mu.Unlock()
-	_, _ = m.magic.CacheManagedCertificate(ctx, name) // the worker obtains a missing one, and reports other errors
+	if stored, err := m.magic.CacheManagedCertificate(ctx, name); err == nil {
+		h.failure.Store(h.checkRenewal(stored.Leaf, time.Now()))
+	} else { // The worker obtains a missing certificate, and reports other errors.
+		h.failure.Store(&v1alpha1.CertificateFailure{
+			Host: name, Reason: v1alpha1.ReasonCertificatePending, Message: "the gateway is requesting one",
+		})
+	}
 	m.workers.Go(func() { m.maintain(ctx, h) })
 }
 
@@ -125,7 +139,6 @@ func (m *Manager) remove(h *host) {
 	delete(m.hosts, h.name)
 	m.mu.Unlock()
 	m.cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: h.name}})
-	notify(m.changed)
 }
 
 func (m *Manager) find(name string) *host {
@@ -164,17 +177,26 @@ func (m *Manager) ServeChallenge(w http.ResponseWriter, r *http.Request) bool {
 }
 
 // Failures returns the hosts whose certificate is missing or overdue for renewal, ordered by name.
+// If they exceed the limit of the status, the last entry stands for all other hosts.
 func (m *Manager) Failures() (failures []v1alpha1.CertificateFailure) {
+	m.updating.Lock()
+	defer m.updating.Unlock()
 	for _, h := range m.all() {
 		if f := h.failure.Load(); f != nil {
 			failures = append(failures, *f)
 		}
 	}
 	slices.SortFunc(failures, func(a, b v1alpha1.CertificateFailure) int { return cmp.Compare(a.Host, b.Host) })
-	return failures
+	if len(failures) <= validation.MaxCertificateFailures {
+		return failures
+	}
+	return append(failures[:validation.MaxCertificateFailures-1], v1alpha1.CertificateFailure{
+		Host: "*", Reason: v1alpha1.ReasonCertificateFailed, Message: "too many names lack a certificate to list them, and this may be one of them",
+	})
 }
 
-// Changed has one receiver, and signals that the result of Failures may have changed.
+// Changed has one receiver, and signals that the result of Failures may have changed. The first
+// signal follows the first call of SetHosts.
 func (m *Manager) Changed() <-chan struct{} { return m.changed }
 
 func notify(c chan<- struct{}) {

@@ -20,6 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpebble"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
 const name = "app.example.net"
@@ -172,4 +173,27 @@ func TestACertificateIsRenewed(t *testing.T) {
 	w.awaitCertificate(w.awaitCertificate(nil))
 	w.refuse.Store(new("rateLimited"))
 	require.NotNil(t, w.awaitFailure(v1alpha1.ReasonAuthorityLimit).ExpiresAt)
+}
+
+func TestANameWithoutACertificateIsNeverHealthy(t *testing.T) {
+	t.Parallel()
+	m := New(t.Context(), Config{Dir: t.TempDir(), Directory: "https://127.0.0.1:1", Lookup: func(ctx context.Context, _ string) ([]string, error) {
+		<-ctx.Done()
+		return nil, &net.DNSError{IsNotFound: true}
+	}})
+	defer m.Close()
+	require.Empty(t, m.Changed(), "the status of the previous run stays until the hosts are known")
+	m.SetHosts(nil)
+	<-m.Changed()
+
+	var names []string
+	for i := range validation.MaxCertificateFailures + 1 {
+		names = append(names, fmt.Sprintf("app-%d.example.net", i))
+	}
+	m.SetHosts(names)
+	<-m.Changed()
+	failures := m.Failures()
+	require.Len(t, failures, validation.MaxCertificateFailures)
+	assert.Equal(t, v1alpha1.ReasonCertificatePending, failures[0].Reason)
+	assert.Equal(t, "*", failures[len(failures)-1].Host)
 }

@@ -5400,7 +5400,7 @@ func schema_pkg_apis_socialweb_v1alpha1_CertificateFailure(ref common.ReferenceC
 				Properties: map[string]spec.Schema{
 					"host": {
 						SchemaProps: spec.SchemaProps{
-							Description: "host is the host of a route, or \"*\" for all routes.",
+							Description: "host is the host of a route, or \"*\" for all other routes.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5408,7 +5408,7 @@ func schema_pkg_apis_socialweb_v1alpha1_CertificateFailure(ref common.ReferenceC
 					},
 					"reason": {
 						SchemaProps: spec.SchemaProps{
-							Description: "reason is DNSRecordMissing, ValidationUnreachable, WrongServer, AuthorityLimit, ListenFailed or CertificateFailed.",
+							Description: "reason is CertificatePending, DNSRecordMissing, ValidationUnreachable, WrongServer, AuthorityLimit, ListenFailed or CertificateFailed.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",

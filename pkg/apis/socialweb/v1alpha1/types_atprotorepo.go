@@ -227,11 +227,11 @@ type HTTPSStatus struct {
 
 // CertificateFailure explains why a host has no current certificate.
 type CertificateFailure struct {
-	// host is the host of a route, or "*" for all routes.
+	// host is the host of a route, or "*" for all other routes.
 	// +required
 	Host string `json:"host"`
-	// reason is DNSRecordMissing, ValidationUnreachable, WrongServer, AuthorityLimit, ListenFailed
-	// or CertificateFailed.
+	// reason is CertificatePending, DNSRecordMissing, ValidationUnreachable, WrongServer, AuthorityLimit,
+	// ListenFailed or CertificateFailed.
 	// +required
 	Reason string `json:"reason"`
 	// message describes the cause. It can quote the certificate authority.
@@ -247,6 +247,8 @@ type CertificateFailure struct {
 
 // These are the reasons of a CertificateFailure.
 const (
+	// ReasonCertificatePending means that the gateway's first attempt has not finished.
+	ReasonCertificatePending = "CertificatePending"
 	// ReasonDNSRecordMissing means that the host has no address.
 	ReasonDNSRecordMissing = "DNSRecordMissing"
 	// ReasonValidationUnreachable means that the certificate authority cannot connect to the host's address.

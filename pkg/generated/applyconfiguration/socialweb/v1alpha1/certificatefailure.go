@@ -11,10 +11,10 @@ import (
 //
 // CertificateFailure explains why a host has no current certificate.
 type CertificateFailureApplyConfiguration struct {
-	// host is the host of a route, or "*" for all routes.
+	// host is the host of a route, or "*" for all other routes.
 	Host *string `json:"host,omitempty"`
-	// reason is DNSRecordMissing, ValidationUnreachable, WrongServer, AuthorityLimit, ListenFailed
-	// or CertificateFailed.
+	// reason is CertificatePending, DNSRecordMissing, ValidationUnreachable, WrongServer, AuthorityLimit,
+	// ListenFailed or CertificateFailed.
 	Reason *string `json:"reason,omitempty"`
 	// message describes the cause. It can quote the certificate authority.
 	Message *string `json:"message,omitempty"`
