@@ -225,6 +225,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/model
+            - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
@@ -249,7 +250,6 @@ linters:
           files: ["**/internal/problem/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the plugin links the list of problems"}]
           allow:
-            - socialweb.computer/infra-apiserver/internal/client
             - socialweb.computer/infra-apiserver/internal/market/recovery
             - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
@@ -259,12 +259,12 @@ linters:
           files: ["**/internal/controller/notifier/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the notifier is only a client of the API"}]
           allow:
-            - socialweb.computer/infra-apiserver/internal/client
             - socialweb.computer/infra-apiserver/internal/controller/framework
             - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
+            - socialweb.computer/infra-apiserver/pkg/generated
         gateway:
           list-mode: lax
           files: ["**/internal/gateway/*.go", "!$test"]

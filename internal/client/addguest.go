@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -41,10 +43,10 @@ func (c *Client) AddGuest(ctx context.Context, d *Deployment, serverDryRun bool)
 		if err != nil {
 			return err
 		}
-		if err := old.checkAddition(contract.Name, d.Spec.Private == nil); err != nil {
+		if err := checkAddition(old, contract.Name, d.Spec.Private == nil); err != nil {
 			return err
 		}
-		edited := AsDeployment(old.Object.DeepCopyObject())
+		edited := view.AsDeployment(old.Object.DeepCopyObject())
 		spec := edited.Spec
 		spec.Contracts = append(spec.Contracts, contract)
 		spec.Secrets = restoreEntries(spec.Secrets, d.Spec.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == contract.Name })
@@ -57,14 +59,14 @@ func (c *Client) AddGuest(ctx context.Context, d *Deployment, serverDryRun bool)
 		}
 		patched, err := c.Patch(ctx, d.Target, patch, o)
 		if err == nil {
-			result = AsDeployment(patched)
+			result = view.AsDeployment(patched)
 		}
 		return err
 	})
 	return result, err
 }
 
-func (d *Deployment) checkAddition(contract string, public bool) error {
+func checkAddition(d *Deployment, contract string, public bool) error {
 	switch {
 	case d.Meta.DeletionTimestamp != nil:
 		return fmt.Errorf("%s is still being deleted: choose another name, or first run kubectl infra wait %s --for=delete", d.Describe(), d.Name)
@@ -85,7 +87,7 @@ func (c *Client) AwaitContractReady(ctx context.Context, g DeclaredGuest, o *Dat
 		if err != nil || !progress.ready {
 			return progress, err
 		}
-		if first(p.Deployment.Status.Contracts, func(s v1alpha1.ContractStatus) bool { return s.Name == g.Contract }).Phase != v1alpha1.ContractPhaseDeployed {
+		if find.First(p.Deployment.Status.Contracts, func(s v1alpha1.ContractStatus) bool { return s.Name == g.Contract }).Phase != v1alpha1.ContractPhaseDeployed {
 			return Progress{Step: "Applying the user data"}, nil
 		}
 		return startOf(p.current)

@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -25,10 +26,10 @@ func TestAdoptFindsTheOrphanOfAPrivateDeployment(t *testing.T) {
 		}
 	}
 
-	award, err := awardOf(AsDeployment(web), "front", orphans)
+	award, err := awardOf(view.AsDeployment(web), "front", orphans)
 	require.NoError(t, err)
 	require.Equal(t, "web-front", award)
 
-	_, err = awardOf(AsDeployment(recreated), "front", orphans)
+	_, err = awardOf(view.AsDeployment(recreated), "front", orphans)
 	require.ErrorContains(t, err, "--award")
 }

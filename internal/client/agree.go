@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -34,7 +35,7 @@ type Agreement struct {
 func (c *Client) Agreement(ctx context.Context, g DeclaredGuest) (*Agreement, error) {
 	d := g.Deployment
 	a := &Agreement{DeclaredGuest: g, Declared: d.Declared(g.Contract), Backup: d.Spec.BackupOf(g.Contract)}
-	if secret := first(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == g.Contract }); secret.Contract != "" {
+	if secret := find.First(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == g.Contract }); secret.Contract != "" {
 		a.Secret = &secret
 	}
 	a.Connections = slices.DeleteFunc(slices.Clone(d.Spec.Connections), func(c v1alpha1.Connection) bool { return c.From != g.Contract && c.To != g.Contract })

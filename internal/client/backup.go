@@ -13,16 +13,11 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
-
-// shortIDLength is the number of digits with which messages and tables show a backup's ID. restic
-// shows the same number.
-const shortIDLength = 8
-
-// ShortID abbreviates a backup's ID.
-func ShortID(id string) string { return id[:min(len(id), shortIDLength)] }
 
 // Repository returns the path of the contract's repository, relative to its backup location.
 func (g DeclaredGuest) Repository() string {
@@ -45,7 +40,7 @@ func (g DeclaredGuest) requireData() error {
 }
 
 // backupsMissing returns an error if a requested contract gets no guest because spec.backups lacks its entry.
-func (d *Deployment) backupsMissing(contract string) error {
+func backupsMissing(d *Deployment, contract string) error {
 	if !d.HasData(contract) || d.Declared(contract).State != v1alpha1.ContractRequested {
 		return nil
 	}
@@ -143,9 +138,9 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 	}
 	data := compute.Data(p.current)
 	if full := compute.LastFullBackup(data.Backups, p.current.Spec.Data, time.Now()); full != nil {
-		o.Warn(fmt.Sprintf("%s; to get the data back, run: kubectl infra restore %s --from %s", full, g.args(), ShortID(full.ID)))
+		o.Warn(fmt.Sprintf("%s; to get the data back, run: kubectl infra restore %s --from %s", full, g.args(), view.ShortID(full.ID)))
 	}
-	backup := first(data.Backups, func(b v1alpha1.Backup) bool { return b.ID == data.LastRequest.BackupID })
+	backup := find.First(data.Backups, func(b v1alpha1.Backup) bool { return b.ID == data.LastRequest.BackupID })
 	backup.ID = data.LastRequest.BackupID
 	if c := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil {
 		o.Warn(printable.Line(c.Message))
@@ -172,7 +167,7 @@ func (p *guestPair) checkBackup() error {
 	case p.current.Spec.DataRole == v1alpha1.DataFenced:
 		return fmt.Errorf("%s is moving to a new guest: wait for the move, or run kubectl infra move %s --abort", p, p.args())
 	case p.current.Spec.Data == nil && meta.IsStatusConditionFalse(p.Deployment.Status.Conditions, v1alpha1.ConditionSecretsAgreed):
-		return errors.New(conditionMessage(p.Deployment, v1alpha1.ConditionSecretsAgreed))
+		return errors.New(p.Deployment.ConditionMessage(v1alpha1.ConditionSecretsAgreed))
 	}
 	return p.unavailable(p.current)
 }

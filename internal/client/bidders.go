@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -36,7 +37,7 @@ func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, erro
 	}
 	for _, k := range []*Kind{Infras, EphemeralInfras} {
 		if err := c.Each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) {
-			for _, contract := range AsDeployment(o).Spec.Contracts {
+			for _, contract := range view.AsDeployment(o).Spec.Contracts {
 				add(contract.BidderDIDs...)
 			}
 		}); err != nil {

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	clientscheme "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
@@ -79,18 +80,18 @@ func (c *Client) ReadOrUseCache(warnings io.Writer, read func(*Client) error) er
 
 func (c *Client) read(k *Kind) *rest.Request {
 	api := c.API.RESTClient()
-	if k.hosting {
+	if k.Hosting {
 		api = c.hosting.RESTClient()
 	}
-	r := api.Get().Resource(k.resource)
+	r := api.Get().Resource(k.Resource)
 	if c.failFast {
 		r.MaxRetries(1)
 	}
 	return r
 }
 
-func (k *Kind) codec() runtime.ParameterCodec {
-	if k.hosting {
+func codecOf(k *Kind) runtime.ParameterCodec {
+	if k.Hosting {
 		return hostingscheme.ParameterCodec
 	}
 	return clientscheme.ParameterCodec
@@ -98,7 +99,7 @@ func (k *Kind) codec() runtime.ParameterCodec {
 
 // Get reads an object of any kind.
 func (c *Client) Get(ctx context.Context, t Target) (runtime.Object, error) {
-	obj := t.Kind.new()
+	obj := t.Kind.New()
 	request := c.read(t.Kind).Name(t.Name)
 	if c.cached {
 		request.Param("resourceVersion", "0")
@@ -113,7 +114,7 @@ func (c *Client) Deployment(ctx context.Context, t Target) (*Deployment, error) 
 	if err != nil {
 		return nil, err
 	}
-	return AsDeployment(obj), nil
+	return view.AsDeployment(obj), nil
 }
 
 func (c *Client) repo(ctx context.Context, name string) (*v1alpha1.AtprotoRepo, error) {
@@ -141,8 +142,8 @@ func (c *Client) each(ctx context.Context, k *Kind, o metav1.ListOptions, do fun
 		o.ResourceVersion = "0"
 	}
 	for {
-		list := k.newList()
-		if err := c.read(k).VersionedParams(&o, k.codec()).Do(ctx).Into(list); err != nil {
+		list := k.NewList()
+		if err := c.read(k).VersionedParams(&o, codecOf(k)).Do(ctx).Into(list); err != nil {
 			return "", err
 		}
 		if err := meta.EachListItem(list, func(obj runtime.Object) error { do(obj); return nil }); err != nil {
@@ -161,8 +162,8 @@ func (c *Client) each(ctx context.Context, k *Kind, o metav1.ListOptions, do fun
 
 // Patch applies a strategic merge patch to an object, and returns the result.
 func (c *Client) Patch(ctx context.Context, t Target, data []byte, o metav1.PatchOptions) (runtime.Object, error) {
-	obj := t.Kind.new()
-	err := c.API.RESTClient().Patch(types.StrategicMergePatchType).Resource(t.Kind.resource).Name(t.Name).
+	obj := t.Kind.New()
+	err := c.API.RESTClient().Patch(types.StrategicMergePatchType).Resource(t.Kind.Resource).Name(t.Name).
 		VersionedParams(&o, clientscheme.ParameterCodec).Body(data).Do(ctx).Into(obj)
 	return obj, err
 }

@@ -55,10 +55,3 @@ func Problems(conditions []metav1.Condition) []metav1.Condition {
 	}
 	return found
 }
-
-func conditionMessage(d *Deployment, kind string) string {
-	if c := meta.FindStatusCondition(d.Status.Conditions, kind); c != nil {
-		return c.Message
-	}
-	return ""
-}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -145,7 +146,7 @@ func (change *ContractChange) send(ctx context.Context, c *Client, d *Deployment
 	if err != nil {
 		return err
 	}
-	*d = *AsDeployment(obj)
+	*d = *view.AsDeployment(obj)
 	return nil
 }
 
@@ -156,20 +157,20 @@ const stageTimeout = 30 * time.Second
 // has ended. If such a contract has just been staged, CheckRequestable waits for the controller,
 // which would miss the staging if the request came first.
 func (c *Client) CheckRequestable(ctx context.Context, d *Deployment, contracts []string) error {
-	if HasEnded(d) {
+	if view.HasEnded(d) {
 		return fmt.Errorf("%s has ended; to run it again, %s", d.Describe(), RerunAdvice)
 	}
 	ctx, cancel := context.WithTimeout(ctx, stageTimeout)
 	defer cancel()
 	for _, name := range contracts {
-		declared, ended := d.Declared(name), d.EndedError(name)
+		declared, ended := d.Declared(name), EndedError(d, name)
 		if declared == nil || ended == nil || d.AwaitsGuest(name) {
 			continue
 		}
 		if declared.State != v1alpha1.ContractStaged {
 			return ended
 		}
-		err := c.awaitOne(ctx, d.Target, "", Goal{custom: func(d *Deployment) (bool, error) { return !isFinal(d.PhaseOf(name)), nil }})
+		err := c.awaitOne(ctx, d.Target, "", Goal{custom: func(d *Deployment) (bool, error) { return !view.IsFinal(d.PhaseOf(name)), nil }})
 		if err != nil {
 			return fmt.Errorf("contract %s of %s is not Staged yet: check that the controller runs, and try again (%w)", name, d.Describe(), err)
 		}

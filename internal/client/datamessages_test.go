@@ -26,10 +26,10 @@ func TestUnknownLatest(t *testing.T) {
 // A contract has data, but no entry in spec.backups. The error must name the entry if the contract is requested.
 func TestHintForAMissingBackupsEntry(t *testing.T) {
 	p := movingPair()
-	_, err := p.Deployment.computeContract("db")
+	_, err := computeContract(p.Deployment, "db")
 	require.ErrorContains(t, err, "has no entry in spec.backups")
 	p.spec.State = v1alpha1.ContractStaged
-	_, err = p.Deployment.computeContract("db")
+	_, err = computeContract(p.Deployment, "db")
 	require.ErrorContains(t, err, "is not requested")
 }
 

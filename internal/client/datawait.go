@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -80,15 +81,15 @@ func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, ch
 // cachedPair reads the deployment from the server's cache, so that polling sends no request to the PDS.
 func (c *Client) cachedPair(ctx context.Context, g DeclaredGuest, contracts *Client) (*guestPair, error) {
 	d := g.Deployment
-	obj := d.Kind.new()
+	obj := d.Kind.New()
 	err := c.read(d.Kind).Name(d.Name).Param("resourceVersion", "0").Do(ctx).Into(obj)
-	if IsAbsent(err) || err == nil && AsDeployment(obj).Meta.UID != d.Meta.UID { // The cache may not have a new object yet.
+	if IsAbsent(err) || err == nil && view.AsDeployment(obj).Meta.UID != d.Meta.UID { // The cache may not have a new object yet.
 		obj, err = c.Get(ctx, d.Target)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if g.Deployment = AsDeployment(obj); g.Deployment.Meta.UID != d.Meta.UID {
+	if g.Deployment = view.AsDeployment(obj); g.Deployment.Meta.UID != d.Meta.UID {
 		return nil, fmt.Errorf("%s was deleted and created again", d.Describe())
 	}
 	return contracts.pair(ctx, g)
@@ -126,17 +127,11 @@ func (g DeclaredGuest) unavailable(cc *v1alpha1.ComputeContract) error {
 	return nil
 }
 
-// guestExists reports whether a host has started the guest. A guest with data becomes Held only
-// after its restore.
-func guestExists(cc *v1alpha1.ComputeContract) bool {
-	return cc.Status.Phase == v1alpha1.ComputeHeld || cc.Spec.Data != nil && cc.Status.Receipt != nil
-}
-
 // startOf describes a new guest until it has its data, has applied its user data and passes its checks.
 func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	conditions := cc.Status.Conditions
 	configured := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigured)
-	exists, lacksData := guestExists(cc), cc.Spec.Data != nil && !compute.Claimed(cc)
+	exists, lacksData := view.GuestExists(cc), cc.Spec.Data != nil && !compute.Claimed(cc)
 	transfer, transferring := transferOf(cc)
 	switch failure := compute.DataFailure(conditions, v1alpha1.ConditionRestored); {
 	case configured != nil && configured.Status == metav1.ConditionFalse && cc.Status.HeldAt != nil:
@@ -188,21 +183,21 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 	case d.Status.ObservedGeneration < d.Meta.Generation:
 		return Progress{Step: "Waiting for the controller"}, nil
 	case meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold):
-		return blocked(conditionMessage(d, v1alpha1.ConditionOnHold)), nil
-	case p.moveProblem() != "":
-		return blocked(p.moveProblem()), nil
+		return blocked(d.ConditionMessage(v1alpha1.ConditionOnHold)), nil
+	case p.Deployment.MoveProblem(p.Contract) != "":
+		return blocked(p.Deployment.MoveProblem(p.Contract)), nil
 	case p.next != nil:
 		return handoverOf(p)
 	case p.running() && wanted(p.current):
 		return p.progressOfSuccessor()
 	case p.current != nil && !p.current.Spec.Release && (p.current.Status.HeldAt == nil || p.current.Spec.Data != nil && !compute.Claimed(p.current)):
 		return startOf(p.current) // The contract has no old guest.
-	case d.EndedError(p.Contract) != nil:
-		return blocked(d.EndedError(p.Contract).Error()), nil //nolint:nilerr // the error is the reason for the wait
+	case EndedError(d, p.Contract) != nil:
+		return blocked(EndedError(d, p.Contract).Error()), nil //nolint:nilerr // the error is the reason for the wait
 	}
 	for _, kind := range []string{v1alpha1.ConditionSecretsAgreed, v1alpha1.ConditionExecuting, v1alpha1.ConditionContractsAdmitted} {
 		if meta.IsStatusConditionFalse(d.Status.Conditions, kind) {
-			return blocked(conditionMessage(d, kind)), nil
+			return blocked(d.ConditionMessage(kind)), nil
 		}
 	}
 	if transfer, ok := transferOf(p.current); ok {
@@ -228,22 +223,10 @@ func (p *guestPair) progressOfSuccessor() (Progress, error) {
 	return start, err
 }
 
-// moveProblem returns the reason why the contract's move requires the user's attention, or an empty
-// string if the deployment reports none.
-func (g DeclaredGuest) moveProblem() string {
-	switch status := g.Deployment.Status.StateOf(g.Contract); {
-	case status == nil:
-		return g.legacyMoveProblem()
-	case status.Move != nil && status.Move.Blocked:
-		return status.Move.Message
-	}
-	return ""
-}
-
 // handoverOf describes a contract that has an old and a new guest.
 func handoverOf(p *guestPair) (Progress, error) {
 	start, err := startOf(p.next)
-	if err != nil || start.blocked || start.Bytes > 0 || !guestExists(p.next) {
+	if err != nil || start.blocked || start.Bytes > 0 || !view.GuestExists(p.next) {
 		return start, err
 	}
 	if start.ready {
@@ -290,7 +273,7 @@ func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions)
 			return Progress{ready: true}, nil
 		case err != nil:
 			return request, err
-		case p.current == nil || !guestExists(p.current) && compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
+		case p.current == nil || !view.GuestExists(p.current) && compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
 			request.ready = false
 			return request, nil
 		}

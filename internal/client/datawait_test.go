@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -26,7 +27,7 @@ func movingPair() *guestPair {
 			Status: v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeHeld, HeldAt: &metav1.Time{}, Data: &v1alpha1.GuestDataStatus{Generation: generation}},
 		}
 	}
-	p := &guestPair{DeclaredGuest: DeclaredGuest{AsDeployment(infra), "db"}, spec: &infra.Spec.Contracts[0]}
+	p := &guestPair{DeclaredGuest: DeclaredGuest{view.AsDeployment(infra), "db"}, spec: &infra.Spec.Contracts[0]}
 	p.current, p.next = guest(v1alpha1.DataActive, 1), guest(v1alpha1.DataStandby, 0)
 	p.next.UID, p.next.Status.Phase, p.next.Status.HeldAt = "next", v1alpha1.ComputeRequesting, nil
 	p.next.Status.Winner, p.next.Status.Receipt = "did:plc:host", &v1alpha1.ContractReceipt{}

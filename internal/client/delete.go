@@ -76,7 +76,7 @@ func (c *Client) PlanDeletions(ctx context.Context, refs []Reference, ignoreAbse
 // does in the form `NAME CONTRACT` of other commands. The word is unambiguous if one of the other
 // references already names that contract.
 func (r Reference) mayMeanContractOf(d *Deployment, others []Reference) bool {
-	return r.Contract == "" && !r.typed && r.Name != d.Name && len(d.Spec.Contracts) > 1 && d.hasContract(r.Name) &&
+	return r.Contract == "" && !r.typed && r.Name != d.Name && len(d.Spec.Contracts) > 1 && d.HasContract(r.Name) &&
 		!slices.ContainsFunc(others, func(o Reference) bool { return o.Name == d.Name && o.Contract == r.Name })
 }
 
@@ -100,7 +100,7 @@ func (c *Client) Delete(ctx context.Context, x *Deletion, serverDryRun bool) err
 			return c.removeContracts(ctx, d, x.Contracts, dryRun)
 		}
 		o := &metav1.DeleteOptions{DryRun: dryRun, Preconditions: &metav1.Preconditions{UID: &d.Meta.UID, ResourceVersion: &d.Meta.ResourceVersion}}
-		if err := c.API.RESTClient().Delete().Resource(d.Kind.resource).Name(d.Name).Body(o).Do(ctx).Error(); !IsAbsent(err) {
+		if err := c.API.RESTClient().Delete().Resource(d.Kind.Resource).Name(d.Name).Body(o).Do(ctx).Error(); !IsAbsent(err) {
 			return err
 		}
 		return nil // The deployment has disappeared since it was read.

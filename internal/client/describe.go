@@ -11,15 +11,16 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"sigs.k8s.io/yaml"
 
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Fate returns sentences that say what happens to the disk and the data when a contract's guest ends.
-func (d *Deployment) Fate(contract string, skipBackup bool) string {
+func Fate(d *Deployment, contract string, skipBackup bool) string {
 	disk := "Its host may not keep the disk."
-	switch keep := first(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == contract }).KeepSeconds; {
+	switch keep := find.First(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == contract }).KeepSeconds; {
 	case keep == nil:
 	case *keep == 0:
 		disk = "Its disk is deleted permanently."
@@ -57,7 +58,7 @@ func (o *HostOffer) Usage() []string {
 }
 
 // Draft returns the manifest of a deployment that does not exist yet. The manifest has no status.
-func (d *Deployment) Draft() (map[string]any, error) {
+func Draft(d *Deployment) (map[string]any, error) {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(d.Object)
 	if err != nil {
 		return nil, err

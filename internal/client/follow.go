@@ -8,9 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
-
-	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 const (
@@ -18,25 +15,6 @@ const (
 	followListTimeout = time.Minute
 	// refusedDelay is the pause after the server has refused a list or a watch.
 	refusedDelay = 10 * time.Second
-)
-
-// These kinds can be read and followed, but a user cannot name them in an argument.
-var (
-	AtprotoRepos = &Kind{
-		Name: "AtprotoRepo", resource: "atprotorepos",
-		new:     func() runtime.Object { return &v1alpha1.AtprotoRepo{} },
-		newList: func() runtime.Object { return &v1alpha1.AtprotoRepoList{} },
-	}
-	ComputeOffers = &Kind{
-		Name: "ComputeOffer", resource: "computeoffers", hosting: true,
-		new:     func() runtime.Object { return &hostingv1.ComputeOffer{} },
-		newList: func() runtime.Object { return &hostingv1.ComputeOfferList{} },
-	}
-	ManagedDeployments = &Kind{
-		Name: "ManagedDeployment", resource: "manageddeployments", hosting: true,
-		new:     func() runtime.Object { return &hostingv1.ManagedDeployment{} },
-		newList: func() runtime.Object { return &hostingv1.ManagedDeploymentList{} },
-	}
 )
 
 // Follower receives the objects of a kind from Follow.
@@ -81,7 +59,7 @@ func (c *Client) Follow(ctx context.Context, k *Kind, f Follower) {
 }
 
 func (c *Client) watchKind(ctx context.Context, k *Kind, version string, f Follower) error {
-	w, err := c.FailFast().read(k).VersionedParams(&metav1.ListOptions{Watch: true, ResourceVersion: version}, k.codec()).Watch(ctx)
+	w, err := c.FailFast().read(k).VersionedParams(&metav1.ListOptions{Watch: true, ResourceVersion: version}, codecOf(k)).Watch(ctx)
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func parseGoal(wanted string) (Goal, error) {
 
 // check returns an error if the goal names a contract that the deployment does not have.
 func (g Goal) check(d *Deployment) error {
-	if g.contract == "" || g.deleted || d.hasContract(g.contract) {
+	if g.contract == "" || g.deleted || d.HasContract(g.contract) {
 		return nil
 	}
 	return NoSuchContract(d, fmt.Sprintf("%q", g.contract))
@@ -100,7 +100,7 @@ func (g Goal) unreachable(d *Deployment) error {
 	for i := range d.Spec.Contracts {
 		c := &d.Spec.Contracts[i]
 		if (g.contract == "" || g.contract == c.Name) && c.State == v1alpha1.ContractRequested {
-			if err := d.EndedError(c.Name); err != nil {
+			if err := EndedError(d, c.Name); err != nil {
 				return err
 			}
 		}
@@ -115,7 +115,7 @@ func (g Goal) reached(d *Deployment) bool {
 		return !d.AwaitsGuest(g.contract)
 	}
 	if g.deleted {
-		return g.contract != "" && !d.hasContract(g.contract)
+		return g.contract != "" && !d.HasContract(g.contract)
 	}
 	if d.Status.ObservedGeneration != 0 && d.Status.ObservedGeneration < d.Meta.Generation {
 		return false

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"socialweb.computer/infra-apiserver/internal/model/origin"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -68,7 +69,7 @@ type DeclaredGuest struct {
 }
 
 // Exists reports whether the deployment has the contract.
-func (g DeclaredGuest) Exists() bool { return g.Deployment.hasContract(g.Contract) }
+func (g DeclaredGuest) Exists() bool { return g.Deployment.HasContract(g.Contract) }
 
 // String implements GuestRef.
 func (g DeclaredGuest) String() string {
@@ -77,10 +78,10 @@ func (g DeclaredGuest) String() string {
 
 // ComputeContractName implements GuestRef.
 func (g DeclaredGuest) ComputeContractName() (string, error) {
-	return g.Deployment.computeContract(g.Contract)
+	return computeContract(g.Deployment, g.Contract)
 }
 
-func (g DeclaredGuest) endedError() error { return g.Deployment.EndedError(g.Contract) }
+func (g DeclaredGuest) endedError() error { return EndedError(g.Deployment, g.Contract) }
 
 func (g DeclaredGuest) waitAdvice() string {
 	return fmt.Sprintf("kubectl infra wait %s --for=contract/%s=Deployed", g.Deployment.Arg(), g.Contract)
@@ -91,7 +92,7 @@ func (g DeclaredGuest) waitAdvice() string {
 const RerunAdvice = "delete the EphemeralInfra, and create it again"
 
 func (g DeclaredGuest) replaceAdvice() string {
-	if HasEnded(g.Deployment) {
+	if view.HasEnded(g.Deployment) {
 		return RerunAdvice
 	}
 	return fmt.Sprintf("kubectl infra stage %s %s, then request it", g.Deployment.Arg(), g.Contract)
@@ -102,7 +103,7 @@ type DirectGuest struct{ ComputeContract *v1alpha1.ComputeContract }
 
 // String implements GuestRef.
 func (g DirectGuest) String() string {
-	return Target{ComputeContracts, g.ComputeContract.Name}.Describe()
+	return Target{Kind: ComputeContracts, Name: g.ComputeContract.Name}.Describe()
 }
 
 // ComputeContractName implements GuestRef.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -13,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -25,27 +26,13 @@ type guestPair struct {
 	current, next *v1alpha1.ComputeContract
 }
 
-// Declared returns a contract of the spec, or nil if the spec has no contract with that name.
-func (d *Deployment) Declared(contract string) *v1alpha1.Contract {
-	if i := slices.Index(d.ContractNames(), contract); i >= 0 {
-		return &d.Spec.Contracts[i]
-	}
-	return nil
-}
-
-// HasData reports whether a contract declares data.
-func (d *Deployment) HasData(contract string) bool {
-	c := d.Declared(contract)
-	return c != nil && c.Data != nil
-}
-
 // args returns the arguments that name the guest in a command.
 func (g DeclaredGuest) args() string { return g.Deployment.Arg() + " " + g.Contract }
 
 // pair reads the ComputeContracts of a contract. The receiver must be the client that serves them.
 func (c *Client) pair(ctx context.Context, g DeclaredGuest) (p *guestPair, err error) {
 	read := func(requests []v1alpha1.ContractRequest, superseded bool) (*v1alpha1.ComputeContract, error) {
-		r := first(requests, func(r v1alpha1.ContractRequest) bool {
+		r := find.First(requests, func(r v1alpha1.ContractRequest) bool {
 			return r.Contract == g.Contract && (superseded || !r.Superseded)
 		})
 		if r.UID == "" {
@@ -80,12 +67,12 @@ func (p *guestPair) running() bool {
 // wantsGuest reports whether the contract has a guest, or gets one without a further request.
 func (p *guestPair) wantsGuest() bool {
 	return p.spec != nil && p.spec.State == v1alpha1.ContractRequested && p.Deployment.Meta.DeletionTimestamp == nil &&
-		p.Deployment.PhaseOf(p.Contract) != v1alpha1.ContractPhaseReleased && !HasEnded(p.Deployment)
+		p.Deployment.PhaseOf(p.Contract) != v1alpha1.ContractPhaseReleased && !view.HasEnded(p.Deployment)
 }
 
 // remembered returns what the deployment's status remembers of the contract's backups.
 func (g DeclaredGuest) remembered() v1alpha1.ContractDataStatus {
-	return first(g.Deployment.Status.Data, func(s v1alpha1.ContractDataStatus) bool { return s.Contract == g.Contract })
+	return find.First(g.Deployment.Status.Data, func(s v1alpha1.ContractDataStatus) bool { return s.Contract == g.Contract })
 }
 
 // DataOptions contains the options that the operations on a guest's data share.
@@ -145,7 +132,7 @@ func (c *Client) editContract(ctx context.Context, g DeclaredGuest, edited *v1al
 		if d.Meta.UID != g.Deployment.Meta.UID || !equality.Semantic.DeepEqual(d.Declared(g.Contract), read) {
 			return fmt.Errorf("%s has changed in the meantime: check it, and run the command again", g)
 		}
-		result.Deployment = AsDeployment(d.Object.DeepCopyObject())
+		result.Deployment = view.AsDeployment(d.Object.DeepCopyObject())
 		*result.Deployment.Declared(g.Contract) = *edited
 		if o.DryRun == "client" {
 			return nil
@@ -160,7 +147,7 @@ func (c *Client) editContract(ctx context.Context, g DeclaredGuest, edited *v1al
 				d = fresh
 			}
 		}
-		result.Deployment = AsDeployment(obj)
+		result.Deployment = view.AsDeployment(obj)
 		return err
 	})
 	return result, err
@@ -169,7 +156,7 @@ func (c *Client) editContract(ctx context.Context, g DeclaredGuest, edited *v1al
 // diff returns the patch between two versions of a deployment. The patch fails with a conflict if
 // the server no longer has the first version.
 func diff(from, to *Deployment) ([]byte, error) {
-	original := AsDeployment(from.Object.DeepCopyObject())
+	original := view.AsDeployment(from.Object.DeepCopyObject())
 	original.Meta.ResourceVersion = "" // The patch therefore contains the resourceVersion.
 	before, err := json.Marshal(original.Object)
 	if err != nil {
@@ -179,7 +166,7 @@ func diff(from, to *Deployment) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return strategicpatch.CreateTwoWayMergePatch(before, after, from.Kind.new())
+	return strategicpatch.CreateTwoWayMergePatch(before, after, from.Kind.New())
 }
 
 // instruct sets an annotation that instructs the controllers. An empty value removes the annotation.

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -105,36 +106,10 @@ func offerState(o *v1alpha1.ComputeOffer, guests int32) string {
 }
 
 func offerProblems(o *v1alpha1.ComputeOffer) (problems []HostProblem) {
-	for _, c := range FailingConditions(o) {
+	for _, c := range view.FailingConditions(o) {
 		problems = append(problems, HostProblem{c.Reason, c.Message})
 	}
 	return problems
-}
-
-// FailingConditions returns the conditions of an offer that report a fault, one for each reason.
-func FailingConditions(o *v1alpha1.ComputeOffer) (found []metav1.Condition) {
-	if meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionReady) == nil {
-		found = append(found, metav1.Condition{
-			Type: v1alpha1.ConditionReady, Reason: "NotPublished", Message: "the offer is not published yet: check that the bidder is running",
-			LastTransitionTime: o.CreationTimestamp,
-		})
-	}
-	for _, c := range o.Status.Conditions {
-		var failing bool
-		switch c.Type {
-		case v1alpha1.ConditionReady, v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, v1alpha1.ConditionIsolated:
-			failing = c.Status != metav1.ConditionTrue
-		case v1alpha1.ConditionRecoveryNeeded:
-			failing = c.Status == metav1.ConditionTrue
-		case v1alpha1.ConditionWarmPoolReady: // The other reasons are normal states of a pool.
-			failing = c.Reason == "BootFailed" || c.Reason == "Unsupported"
-		}
-		// Ready repeats the reason of the condition that makes the offer unready.
-		if failing && !slices.ContainsFunc(found, func(f metav1.Condition) bool { return f.Reason == c.Reason }) {
-			found = append(found, c)
-		}
-	}
-	return found
 }
 
 // GuestsOf returns the guests of an offer that are not being deleted.

@@ -45,9 +45,9 @@ func (k *KeptDisk) recordTarget() (t Target, ok bool) {
 	}
 	_, key := market.SplitURI(k.Subject.Record)
 	if key.Collection == lexicons.EphemeralInfra {
-		return Target{EphemeralInfras, key.RKey}, true
+		return Target{Kind: EphemeralInfras, Name: key.RKey}, true
 	}
-	return Target{Infras, key.RKey}, true
+	return Target{Kind: Infras, Name: key.RKey}, true
 }
 
 // contractIn returns the name of the contract that last used the disk. It returns an empty string
@@ -60,7 +60,7 @@ func (k *KeptDisk) recordTarget() (t Target, ok bool) {
 func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string {
 	named, public := k.recordTarget()
 	switch {
-	case t == Target{Infras, k.Tombstone.Name}:
+	case t == Target{Kind: Infras, Name: k.Tombstone.Name}:
 		return k.Tombstone.Contract
 	case public && (named == t || d != nil && d.Status.Record != nil && d.Status.Record.URI == k.Subject.Record):
 		return k.Subject.Contract
@@ -68,7 +68,7 @@ func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string 
 		return ""
 	}
 	for _, name := range append(d.ContractNames(), candidate) {
-		if d.requestedPrivately(k.Award, name) {
+		if requestedPrivately(d, k.Award, name) {
 			return name
 		}
 	}

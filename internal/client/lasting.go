@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	clientscheme "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
@@ -73,10 +74,10 @@ func LastingDeployment(o *LastingOptions) (*Deployment, error) {
 	}
 	meta := metav1.ObjectMeta{Name: o.Name}
 	if o.TTL == 0 {
-		return AsDeployment(&v1alpha1.Infra{ObjectMeta: meta, Spec: spec}), nil
+		return view.AsDeployment(&v1alpha1.Infra{ObjectMeta: meta, Spec: spec}), nil
 	}
 	// A failed deployment is kept long enough for the caller to read why it failed.
-	return AsDeployment(&v1alpha1.EphemeralInfra{ObjectMeta: meta, Spec: v1alpha1.EphemeralInfraSpec{
+	return view.AsDeployment(&v1alpha1.EphemeralInfra{ObjectMeta: meta, Spec: v1alpha1.EphemeralInfraSpec{
 		InfraSpec: spec, TTLSeconds: new(int32(o.TTL.Seconds())), TTLSecondsAfterFinished: new(int32(60)),
 	}}), nil
 }
@@ -178,7 +179,7 @@ func ParsePorts(specs []string) ([]v1alpha1.ContractPort, error) {
 // CheckNameIsFree returns an error if a deployment of either kind has the name. A second deployment
 // with that name could change which guest the name refers to.
 func (c *Client) CheckNameIsFree(ctx context.Context, name string) error {
-	d, err := c.Find(ctx, Reference{Target: Target{Infras, name}, EitherKind: true})
+	d, err := c.Find(ctx, Reference{Target: Target{Kind: Infras, Name: name}, EitherKind: true})
 	switch {
 	case IsAbsent(err), apierrors.IsForbidden(err): // The create request still detects a conflict within its kind.
 		return nil
@@ -188,7 +189,7 @@ func (c *Client) CheckNameIsFree(ctx context.Context, name string) error {
 		return fmt.Errorf("%s is still being deleted: choose another name, or first run kubectl infra wait %s --for=delete", d.Describe(), name)
 	}
 	for _, contract := range d.ContractNames() {
-		if ended := d.EndedError(contract); ended != nil {
+		if ended := EndedError(d, contract); ended != nil {
 			return fmt.Errorf("%s already exists, so choose another name or reuse it: %w", d.Describe(), ended)
 		}
 	}
@@ -201,10 +202,10 @@ func (c *Client) Create(ctx context.Context, d *Deployment, serverDryRun bool) (
 	if serverDryRun {
 		o.DryRun = []string{metav1.DryRunAll}
 	}
-	obj := d.Kind.new()
-	err := c.API.RESTClient().Post().Resource(d.Kind.resource).VersionedParams(&o, clientscheme.ParameterCodec).Body(d.Object).Do(ctx).Into(obj)
+	obj := d.Kind.New()
+	err := c.API.RESTClient().Post().Resource(d.Kind.Resource).VersionedParams(&o, clientscheme.ParameterCodec).Body(d.Object).Do(ctx).Into(obj)
 	if err != nil {
 		return nil, err
 	}
-	return AsDeployment(obj), nil
+	return view.AsDeployment(obj), nil
 }

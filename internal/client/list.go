@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	clientscheme "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 )
@@ -68,7 +69,7 @@ func (c *Client) ListGuests(ctx context.Context, contracts *Client) (*GuestList,
 
 func (l *GuestList) apply(e watch.Event) {
 	cc, _ := e.Object.(*v1alpha1.ComputeContract)
-	switch d := AsDeployment(e.Object); {
+	switch d := view.AsDeployment(e.Object); {
 	case d != nil && e.Type == watch.Deleted:
 		delete(l.deployments, d.Target)
 	case d != nil:
@@ -88,7 +89,7 @@ func (l *GuestList) Guests(selector labels.Selector, refs ...Reference) []GuestS
 		if !selector.Matches(labels.Set(d.Meta.Labels)) {
 			continue
 		}
-		shadowed := d.Kind == EphemeralInfras && l.deployments[Target{Infras, d.Name}] != nil
+		shadowed := d.Kind == EphemeralInfras && l.deployments[Target{Kind: Infras, Name: d.Name}] != nil
 		for _, g := range Summarize(d, shadowed, l.contracts) {
 			if len(refs) == 0 || slices.ContainsFunc(refs, func(r Reference) bool {
 				return r.Name == d.Name && (r.Kind == d.Kind || r.EitherKind && !shadowed) && cmp.Or(r.Contract, g.Contract) == g.Contract
@@ -135,7 +136,7 @@ func (l *GuestList) follow(ctx context.Context, report func(*GuestList) error) e
 	events := make(chan watch.Event)
 	for _, s := range l.sources {
 		o := &metav1.ListOptions{Watch: true, ResourceVersion: s.resourceVersion}
-		w, err := s.client.API.RESTClient().Get().Resource(s.kind.resource).VersionedParams(o, clientscheme.ParameterCodec).Watch(ctx)
+		w, err := s.client.API.RESTClient().Get().Resource(s.kind.Resource).VersionedParams(o, clientscheme.ParameterCodec).Watch(ctx)
 		if err != nil {
 			return err
 		}

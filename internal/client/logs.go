@@ -31,7 +31,7 @@ func LogInGuest(cc *v1alpha1.ComputeContract) bool {
 func NeverHeldError(g GuestRef) error {
 	var elsewhere error
 	if declared, ok := g.(DeclaredGuest); ok {
-		elsewhere = declared.Deployment.managedElsewhere()
+		elsewhere = declared.Deployment.ManagedElsewhere()
 	}
 	return cmp.Or(elsewhere, g.endedError(), fmt.Errorf("the request for %s was canceled before it had a guest", g))
 }

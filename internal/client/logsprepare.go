@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -43,7 +44,7 @@ func (c *Client) PreparingGuest(ctx context.Context, contracts *Client, ref Gues
 			if err != nil {
 				return false, err
 			}
-			found = first([]*v1alpha1.ComputeContract{p.next, p.current}, preparing)
+			found = find.First([]*v1alpha1.ComputeContract{p.next, p.current}, preparing)
 			return found != nil || !wait || !d.AwaitsGuest(g.Contract), nil
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -20,7 +21,7 @@ func (p *guestPair) requireReplace() error {
 		return nil
 	}
 	return fmt.Errorf("%s does not have replace: OnChange, so nothing was changed; to allow a new guest, run:\n  "+
-		`kubectl patch %s %s -p '{"spec":{"contracts":[{"name":%q,"replace":"OnChange"}]}}'`, p, p.Deployment.Kind.singular, p.Deployment.Name, p.Contract)
+		`kubectl patch %s %s -p '{"spec":{"contracts":[{"name":%q,"replace":"OnChange"}]}}'`, p, p.Deployment.Kind.Singular, p.Deployment.Name, p.Contract)
 }
 
 // checkHandover returns an error if the contract's data cannot be passed to a new guest now.
@@ -109,7 +110,7 @@ func (p *guestPair) confirmMove(ctx context.Context, host string, o *DataOptions
 func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *DataResult, o *DataOptions, check func(*guestPair) (Progress, error)) error {
 	if !p.wantsGuest() {
 		advice := "kubectl infra request " + p.args()
-		if p.Deployment.EndedError(p.Contract) != nil {
+		if EndedError(p.Deployment, p.Contract) != nil {
 			advice = p.replaceAdvice()
 		}
 		o.Warn(fmt.Sprintf("%s has no guest, so the change applies to its next guest; to get one, run: %s", p, advice))
@@ -169,7 +170,7 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	}
 	edited, fields := p.reverted()
 	// The entry outlives a ComputeContract that was deleted by hand.
-	next := first(g.Deployment.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == g.Contract && !r.Superseded })
+	next := find.First(g.Deployment.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == g.Contract && !r.Superseded })
 	if next.UID == "" && len(fields) == 0 {
 		return nil, fmt.Errorf("no move of %s is in progress; to return after a completed move, run kubectl infra move %s --to HOST", g, g.args())
 	}
@@ -224,8 +225,8 @@ func abortOf(p, before *guestPair) (Progress, error) {
 		return Progress{}, fmt.Errorf("the old guest ended before the move was aborted: see kubectl infra tree %s", d.Arg())
 	case d.Status.ObservedGeneration < d.Meta.Generation:
 		return Progress{Step: "Waiting for the controller"}, nil
-	case old.Spec.DataRole == v1alpha1.DataFenced && p.moveProblem() != "":
-		return blocked(p.moveProblem()), nil
+	case old.Spec.DataRole == v1alpha1.DataFenced && p.Deployment.MoveProblem(p.Contract) != "":
+		return blocked(p.Deployment.MoveProblem(p.Contract)), nil
 	case p.next != nil && compute.Data(p.next).Finished && !compute.Silent(p.next):
 		return Progress{Obstacle: "the new guest may still serve until its host confirms its end; --force continues without that"}, nil
 	case p.next != nil || old.Spec.DataRole == v1alpha1.DataFenced:

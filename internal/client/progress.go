@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -35,7 +36,7 @@ func progressOf(d *Deployment) (Progress, error) {
 	if state == nil {
 		state = legacyRequest(d)
 	}
-	lacksSecret := first(d.Status.States, func(s v1alpha1.GuestStatus) bool { return s.Reason == v1alpha1.ReasonSecretMissing })
+	lacksSecret := find.First(d.Status.States, func(s v1alpha1.GuestStatus) bool { return s.Reason == v1alpha1.ReasonSecretMissing })
 	switch configured := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsConfigured); {
 	case status.Phase == v1alpha1.ContractPhaseFailed:
 		return Progress{}, fmt.Errorf("no guest was provided: %s", printable.Line(status.Message))
@@ -48,7 +49,7 @@ func progressOf(d *Deployment) (Progress, error) {
 	case configured != nil && configured.Status == metav1.ConditionFalse:
 		return Progress{}, errors.New(printable.Line(configured.Message))
 	case status.Phase == v1alpha1.ContractPhaseDeployed && meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionGuestStopped):
-		return Progress{}, errors.New(printable.Line(conditionMessage(d, v1alpha1.ConditionGuestStopped)))
+		return Progress{}, errors.New(printable.Line(d.ConditionMessage(v1alpha1.ConditionGuestStopped)))
 	case status.Phase == v1alpha1.ContractPhaseDeployed && configured == nil && d.Spec.Contracts[0].UserData != "":
 		return Progress{Step: "Applying the user data"}, nil
 	case state.Reason == v1alpha1.ReasonChecksPending || state.Reason == v1alpha1.ReasonCheckFailed:

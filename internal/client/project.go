@@ -18,18 +18,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// LabelProject marks the Infra and the Secret of a Compose project. Its value is "true". It lacks the prefix
-// of the other labels, because a manifest for undelete omits those.
-const LabelProject = "socialweb.computer/compose-project"
-
 // labelCredentials selects the Secrets that the server may read behind kcp.
 const labelCredentials = "infra.socialweb.computer/credentials"
-
-// IsProject reports whether `kubectl infra deploy` has created the deployment.
-func (d *Deployment) IsProject() bool { return d.Meta.Labels[LabelProject] == "true" }
 
 // Project has the objects of a Compose project. Each is nil if it does not exist.
 type Project struct {
@@ -55,7 +50,7 @@ func secretPath(ref v1alpha1.SecretReference) string {
 // only to a new project.
 func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Project, error) {
 	p := NewProject(name, namespace)
-	switch d, err := c.FailFast().Deployment(ctx, Target{Infras, name}); {
+	switch d, err := c.FailFast().Deployment(ctx, Target{Kind: Infras, Name: name}); {
 	case IsAbsent(err):
 		if err := c.FailFast().CheckNameIsFree(ctx, name); err != nil {
 			return nil, err
@@ -67,7 +62,7 @@ func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Proj
 	case !d.IsProject():
 		return nil, fmt.Errorf("%s exists, but is not a Compose project: choose another name, as in kubectl infra deploy %s-2", d.Describe(), name)
 	default:
-		bound := first(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == GuestContract }).SecretRef
+		bound := find.First(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == GuestContract }).SecretRef
 		if bound.Name != p.SecretRef.Name || !d.HasData(GuestContract) {
 			return nil, fmt.Errorf("%s lacks the data or the Secret %s that deploy gave it: undo that edit", d.Describe(), p.SecretRef.Name)
 		}
@@ -79,7 +74,7 @@ func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Proj
 	} else if p.Secret == nil {
 		return p, nil
 	}
-	if p.Secret.Labels[LabelProject] != "true" {
+	if p.Secret.Labels[view.LabelProject] != "true" {
 		return nil, fmt.Errorf("the Secret %s/%s exists, but is not a Compose project: choose another name, as in kubectl infra deploy %s-2",
 			p.SecretRef.Namespace, p.SecretRef.Name, name)
 	}
@@ -101,7 +96,7 @@ func (c *Client) secret(ctx context.Context, ref v1alpha1.SecretReference) (secr
 
 // SecretWith returns the manifest of the project's Secret.
 func (p *Project) SecretWith(data map[string][]byte) *corev1.Secret {
-	labels := map[string]string{LabelProject: "true", labelCredentials: "true"}
+	labels := map[string]string{view.LabelProject: "true", labelCredentials: "true"}
 	return &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
 		ObjectMeta: metav1.ObjectMeta{Name: p.SecretRef.Name, Namespace: p.SecretRef.Namespace, Labels: labels},
@@ -147,12 +142,12 @@ func (c *Client) CheckUpdate(ctx context.Context, g DeclaredGuest) (*v1alpha1.Co
 	}
 	switch conditions := g.Deployment.Status.Conditions; {
 	case meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionSecretsAgreed):
-		err = errors.New(conditionMessage(g.Deployment, v1alpha1.ConditionSecretsAgreed))
+		err = errors.New(g.Deployment.ConditionMessage(v1alpha1.ConditionSecretsAgreed))
 	case p.next != nil:
 		err = fmt.Errorf("%w: wait for the move, or run kubectl infra move %s --abort", ErrMoving, g.Deployment.Name)
 	case p.spec.PowerState == v1alpha1.PowerStopped:
 		err = fmt.Errorf("%s is stopped: run kubectl infra start %[1]s", g.Deployment.Name)
-	case p.wantsGuest() && g.Deployment.EndedError(g.Contract) == nil && !p.running():
+	case p.wantsGuest() && EndedError(g.Deployment, g.Contract) == nil && !p.running():
 		return nil, nil
 	case p.running() && compute.Reason(p.current, v1alpha1.ConditionSecretCurrent) == v1alpha1.ReasonNotApproved:
 		err = fmt.Errorf("the guest is not approved for the Secret: review it, and run kubectl infra agree %s", g.args())

@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -64,7 +65,7 @@ func (u *ProjectUpdate) build(ctx context.Context, g DeclaredGuest) error {
 		}
 	}
 	u.report("Building")
-	room := g.Deployment.Declared(g.Contract).Data.SizeLimit() - first(g.remembered().Backups, func(v1alpha1.Backup) bool { return true }).Size
+	room := g.Deployment.Declared(g.Contract).Data.SizeLimit() - find.First(g.remembered().Backups, func(v1alpha1.Backup) bool { return true }).Size
 	_, err = u.ask(ctx, g, project.Request{
 		Operation: project.BuildImages, Builds: builds, Pull: u.Sources.Pull, Room: room, Secret: project.Secret{Credentials: u.Secret[project.KeyRegistry]},
 	})

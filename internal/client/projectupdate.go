@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -118,7 +119,7 @@ func (u *ProjectUpdate) backUp(ctx context.Context, g DeclaredGuest) (id string,
 	if err != nil {
 		return "", err
 	}
-	u.report("Backed up as " + ShortID(backup.ID))
+	u.report("Backed up as " + view.ShortID(backup.ID))
 	return backup.ID, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -37,7 +38,7 @@ func vanishingServer(t *testing.T, requests int) *Client {
 
 func TestDeleteAcceptsADeploymentThatVanishes(t *testing.T) {
 	t.Parallel()
-	d := AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}})
+	d := view.AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}})
 	require.NoError(t, vanishingServer(t, 2).Delete(t.Context(), &Deletion{Deployment: d}, false))
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -73,7 +74,7 @@ func (r *Rescue) openSecret(ctx context.Context, item *recoverplan.Item, sealed 
 	if err != nil {
 		return nil, err
 	}
-	isProject := AsDeployment(item.Manifest).IsProject()
+	isProject := view.AsDeployment(item.Manifest).IsProject()
 	if stored.ArchiveOnly {
 		if !isProject {
 			return nil, nil
@@ -85,7 +86,7 @@ func (r *Rescue) openSecret(ctx context.Context, item *recoverplan.Item, sealed 
 	}
 	secret := (&Project{SecretRef: withNamespace(*item.Secret())}).SecretWith(stored.Data)
 	if !isProject {
-		delete(secret.Labels, LabelProject)
+		delete(secret.Labels, view.LabelProject)
 	}
 	return secret, nil
 }

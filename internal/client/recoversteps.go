@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -38,7 +39,7 @@ func (r *Rescue) Apply(ctx context.Context, plan *recoverplan.Plan) (failed map[
 }
 
 func (r *Rescue) run(ctx context.Context, step recoverplan.Step) (err error) {
-	c, target := r.Client, Target{Infras, step.Name}
+	c, target := r.Client, Target{Kind: Infras, Name: step.Name}
 	switch step.Action {
 	case recoverplan.TakeOver:
 		return c.Recovery().TakeOver(ctx, r.repo)
@@ -70,7 +71,7 @@ func (r *Rescue) run(ctx context.Context, step recoverplan.Step) (err error) {
 
 // complete writes the difference between a public Infra of the facts and its completed copy.
 func (r *Rescue) complete(ctx context.Context, completed *v1alpha1.Infra) error {
-	was := first(r.facts.Infras, func(infra v1alpha1.Infra) bool { return infra.Name == completed.Name })
+	was := find.First(r.facts.Infras, func(infra v1alpha1.Infra) bool { return infra.Name == completed.Name })
 	was.ResourceVersion = "" // The takeover has changed the status since.
 	completed.ResourceVersion = ""
 	before, err := json.Marshal(was)
@@ -83,13 +84,13 @@ func (r *Rescue) complete(ctx context.Context, completed *v1alpha1.Infra) error 
 	}
 	patch, err := strategicpatch.CreateTwoWayMergePatch(before, after, completed)
 	if err == nil {
-		_, err = r.Client.Patch(ctx, Target{Infras, completed.Name}, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+		_, err = r.Client.Patch(ctx, Target{Kind: Infras, Name: completed.Name}, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
 	}
 	return err
 }
 
 func (r *Rescue) setState(ctx context.Context, ref recoverplan.Ref, state v1alpha1.ContractState) (*ChangeResult, error) {
-	return r.Client.ChangeContracts(ctx, Target{Infras, ref.Name}, &ContractChange{
+	return r.Client.ChangeContracts(ctx, Target{Kind: Infras, Name: ref.Name}, &ContractChange{
 		Edit: SetState(state), Contracts: []string{ref.Contract}, FieldManager: "kubectl-infra",
 		Confirm: func(context.Context, *Deployment, []string) error { return nil },
 	})
@@ -114,7 +115,7 @@ func (r *Rescue) stage(ctx context.Context, ref recoverplan.Ref) error {
 
 // Await waits until a contract's guest has its data and passes its checks.
 func (r *Rescue) Await(ctx context.Context, ref recoverplan.Ref, o *DataOptions) error {
-	d, err := r.Client.Deployment(ctx, Target{Infras, ref.Name})
+	d, err := r.Client.Deployment(ctx, Target{Kind: Infras, Name: ref.Name})
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"socialweb.computer/infra-apiserver/internal/model/view"
 )
 
 // Reference is an object as a user names it: [TYPE/]NAME[/CONTRACT].
@@ -23,14 +25,6 @@ type Reference struct {
 	typed bool
 }
 
-// allKinds lists the kinds whose names count as a TYPE in a reference.
-var allKinds = []*Kind{Infras, EphemeralInfras, InfraCollections, EphemeralInfraCollections, ComputeContracts}
-
-// IsType reports whether a word is one of the names of a kind, such as einf.
-func IsType(word string) bool {
-	return slices.ContainsFunc(allKinds, func(k *Kind) bool { return k.Matches(word) })
-}
-
 // ParseReference parses [TYPE/]NAME[/CONTRACT]. TYPE must be one of the allowed kinds. An argument
 // with two parts is TYPE/NAME if its first part is a type, and NAME/CONTRACT otherwise.
 func ParseReference(arg string, defaultKind *Kind, allowed ...*Kind) (Reference, error) {
@@ -41,15 +35,15 @@ func ParseReference(arg string, defaultKind *Kind, allowed ...*Kind) (Reference,
 	case len(parts) > 3 || slices.Contains(parts, ""):
 		return Reference{}, fmt.Errorf("arguments in resource/name form must have a single resource and name: %q", arg)
 	case len(parts) == 1:
-		return Reference{Target: Target{defaultKind, arg}, EitherKind: defaultKind == Infras}, nil
-	case len(parts) == 2 && !IsType(parts[0]):
-		return Reference{Target: Target{defaultKind, parts[0]}, Contract: parts[1], EitherKind: defaultKind == Infras}, nil
+		return Reference{Target: Target{Kind: defaultKind, Name: arg}, EitherKind: defaultKind == Infras}, nil
+	case len(parts) == 2 && !view.IsType(parts[0]):
+		return Reference{Target: Target{Kind: defaultKind, Name: parts[0]}, Contract: parts[1], EitherKind: defaultKind == Infras}, nil
 	}
 	t, err := ParseTarget(parts[0]+"/"+parts[1], defaultKind, allowed...)
 	if err != nil || len(parts) == 2 {
 		return Reference{Target: t, typed: true}, err
 	}
-	if !t.Kind.isDeployment() {
+	if !t.Kind.IsDeployment() {
 		return Reference{}, fmt.Errorf("%s has no contracts: remove /%s", t.Describe(), parts[2])
 	}
 	return Reference{Target: t, Contract: parts[2], typed: true}, nil
@@ -61,8 +55,6 @@ func (r Reference) MayBeMistyped() bool { return !r.typed && r.Contract != "" }
 
 const listAdvice = "to see the names of your guests, run kubectl infra list"
 
-func (k *Kind) isDeployment() bool { return k == Infras || k == EphemeralInfras }
-
 // Find reads the deployment that a reference names. It tries the EphemeralInfra only after the
 // server has confirmed that the Infra does not exist, so an outage never selects another guest.
 // A user may have access only to Infras. A missing Infra then still counts as absent, and the error
@@ -72,7 +64,7 @@ func (c *Client) Find(ctx context.Context, r Reference) (*Deployment, error) {
 	if !r.EitherKind || !IsAbsent(err) {
 		return d, err
 	}
-	d, other := c.Deployment(ctx, Target{EphemeralInfras, r.Name})
+	d, other := c.Deployment(ctx, Target{Kind: EphemeralInfras, Name: r.Name})
 	switch {
 	case IsAbsent(other):
 		return nil, err
@@ -92,7 +84,7 @@ func (c *Client) FindDeclared(ctx context.Context, r Reference) (*Deployment, er
 			return nil, &uncheckedError{absent: unknown, cause: unchecked.cause}
 		}
 		return nil, unknown
-	case err == nil && r.Contract != "" && !d.hasContract(r.Contract):
+	case err == nil && r.Contract != "" && !d.HasContract(r.Contract):
 		return nil, &absentError{message: NoSuchContract(d, strconv.Quote(r.Contract)).Error()}
 	}
 	return d, err
@@ -132,21 +124,22 @@ func (r Reference) Contracts(args ...string) ([]string, error) {
 	return names, nil
 }
 
-// GuestName returns the shortest argument that names the guest of a contract. The argument
-// "shadowed" is true for an EphemeralInfra that has the same name as an Infra.
-func (d *Deployment) GuestName(contract string, shadowed bool) string {
-	name, only := d.Name, slices.Equal(d.ContractNames(), []string{contract})
-	if shadowed || !only && IsType(name) {
-		name = d.Kind.Short + "/" + name
+// ParseTarget parses NAME or TYPE/NAME. A name without a type has the default kind, and TYPE must
+// be one of the allowed kinds.
+func ParseTarget(arg string, defaultKind *Kind, allowed ...*Kind) (Target, error) {
+	typ, name, found := strings.Cut(arg, "/")
+	switch {
+	case !found:
+		return Target{Kind: defaultKind, Name: arg}, nil
+	case name == "" || strings.Contains(name, "/"):
+		return Target{}, fmt.Errorf("arguments in resource/name form must have a single resource and name: %q", arg)
 	}
-	if only {
-		return name
+	var known []string
+	for _, k := range allowed {
+		if k.Matches(typ) {
+			return Target{Kind: k, Name: name}, nil
+		}
+		known = append(known, k.Singular)
 	}
-	return name + "/" + contract
-}
-
-// hasContract reports whether the spec or the status lists a contract. The status lists a removed
-// contract until its guest has ended.
-func (d *Deployment) hasContract(name string) bool {
-	return slices.Contains(d.ContractNames(), name) || d.PhaseOf(name) != ""
+	return Target{}, fmt.Errorf("unsupported resource type %q: must be one of %s", typ, strings.Join(known, ", "))
 }

@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -58,7 +59,7 @@ func IsLatest(text string) bool { return text == latest || strings.HasSuffix(tex
 func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string, o *DataOptions) (*BackupRef, error) {
 	parsed := text
 	if IsLatest(text) {
-		parsed = strings.TrimSuffix(text, latest) + strings.Repeat("0", shortIDLength)
+		parsed = strings.TrimSuffix(text, latest) + strings.Repeat("0", view.ShortIDLength)
 	}
 	r, err := ParseBackupRef(parsed)
 	if err != nil || r.None {
@@ -77,7 +78,7 @@ func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string,
 	case IsLatest(text) && len(listed) == 0:
 		return nil, r.unknownLatest(text)
 	case IsLatest(text):
-		r.Backup, r.ID = listed[0], ShortID(listed[0].ID)
+		r.Backup, r.ID = listed[0], view.ShortID(listed[0].ID)
 	case len(matches) == 1:
 		r.Backup = matches[0]
 	case len(matches) > 1:
@@ -88,7 +89,7 @@ func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string,
 		o.Warn("no list has the backup " + r.Value() + ", so only the controller can check that it exists")
 	}
 	if r.Backup.Inconsistent {
-		o.Warn("the backup " + ShortID(r.ID) + " is inconsistent, because files changed while it was taken")
+		o.Warn("the backup " + view.ShortID(r.ID) + " is inconsistent, because files changed while it was taken")
 	}
 	return r, nil
 }
@@ -102,7 +103,7 @@ func (r *BackupRef) sourceName() string {
 
 // sourceBackups returns the backups of a reference's source, and reports whether those are all. It reads
 // the storage unless a running guest lists them. For a deleted Infra, it also completes the reference.
-func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, hasContract bool) (listed []v1alpha1.Backup, complete bool, err error) {
+func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, HasContract bool) (listed []v1alpha1.Backup, complete bool, err error) {
 	var repo BackupRepository
 	switch name, contract, _ := strings.Cut(r.Repository, "/"); {
 	case r.Source.Deployment != nil:
@@ -117,7 +118,7 @@ func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, hasContract bo
 	case name == "":
 		return nil, false, nil
 	default:
-		if !hasContract {
+		if !HasContract {
 			contract = ""
 		}
 		if repo, err = c.FindRepository(ctx, recovery.BackupQuery{Name: name, Contract: contract}); err != nil {
@@ -132,7 +133,7 @@ func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, hasContract bo
 	case err != nil:
 		return listed, false, err
 	case r.Source.Deployment == nil && answer.Manifest != nil:
-		r.Source = DeclaredGuest{AsDeployment(answer.Manifest), repo.Contract}
+		r.Source = DeclaredGuest{view.AsDeployment(answer.Manifest), repo.Contract}
 	}
 	return answer.Backups, len(answer.Backups) < recovery.MaxAnsweredBackups, nil
 }
@@ -151,13 +152,13 @@ func (r *BackupRef) unknownLatest(text string) error {
 
 // backupSource returns the contract whose repository a reference names. If the user has omitted the
 // contract, backupSource corrects the reference to the only contract of the Infra.
-func (c *Client) backupSource(ctx context.Context, r *BackupRef, hasContract bool) (DeclaredGuest, error) {
+func (c *Client) backupSource(ctx context.Context, r *BackupRef, HasContract bool) (DeclaredGuest, error) {
 	name, contract, _ := strings.Cut(r.Repository, "/")
-	d, err := c.Deployment(ctx, Target{Infras, name})
+	d, err := c.Deployment(ctx, Target{Kind: Infras, Name: name})
 	if IsAbsent(err) { // The backups of a deleted Infra still exist.
 		return DeclaredGuest{}, nil
 	}
-	if err == nil && !hasContract {
+	if err == nil && !HasContract {
 		contract, err = d.OnlyContract()
 		r.Repository = name + "/" + contract
 	}

@@ -22,6 +22,8 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -61,7 +63,7 @@ func (c *Client) Routes(ctx context.Context) (*RouteTable, error) {
 		var found []*Deployment
 		list := func() error {
 			found = nil
-			return c.FailFast().Each(ctx, k, metav1.ListOptions{ResourceVersion: version}, func(o runtime.Object) { found = append(found, AsDeployment(o)) })
+			return c.FailFast().Each(ctx, k, metav1.ListOptions{ResourceVersion: version}, func(o runtime.Object) { found = append(found, view.AsDeployment(o)) })
 		}
 		err := list()
 		if IsOutage(err) && version == "" {
@@ -86,17 +88,13 @@ func (c *Client) Routes(ctx context.Context) (*RouteTable, error) {
 
 // Holds reports whether a deployment has a route for a host, and had it before all other deployments.
 func (t *RouteTable) Holds(d *Deployment, host string) bool {
-	return d.hasHost(host) && d.HostRival(host, t.deployments) == nil
-}
-
-func (d *Deployment) hasHost(host string) bool {
-	return slices.ContainsFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == host })
+	return d.HasHost(host) && d.HostRival(host, t.deployments) == nil
 }
 
 // Find returns the deployment that a reference names.
 func (t *RouteTable) Find(ctx context.Context, r Reference) (*Deployment, error) {
 	// The Infras come first, so an Infra shadows an EphemeralInfra of the same name.
-	if d := first(t.deployments, func(d *Deployment) bool { return d.Name == r.Name && (d.Kind == r.Kind || r.EitherKind) }); d != nil {
+	if d := find.First(t.deployments, func(d *Deployment) bool { return d.Name == r.Name && (d.Kind == r.Kind || r.EitherKind) }); d != nil {
 		return d, nil
 	}
 	d, err := t.client.FindDeclared(ctx, r)
@@ -108,13 +106,13 @@ func (t *RouteTable) Find(ctx context.Context, r Reference) (*Deployment, error)
 
 // Describe returns the URL and the problems of a deployment's route.
 func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
-	shadowed := d.Kind != Infras && slices.ContainsFunc(t.deployments, func(o *Deployment) bool { return o.Target == Target{Infras, d.Name} })
+	shadowed := d.Kind != Infras && slices.ContainsFunc(t.deployments, func(o *Deployment) bool { return o.Target == Target{Kind: Infras, Name: d.Name} })
 	out := Route{Route: r, Deployment: d, Guest: d.GuestName(r.Contract, shadowed), URL: "https://" + r.Host + "/"}
-	if port, local := d.localGateway(); local && strings.HasSuffix("."+r.Host, ".localhost") {
+	if port, local := localGateway(d); local && strings.HasSuffix("."+r.Host, ".localhost") {
 		out.URL = "http://" + r.Host + port + "/"
 	}
 	add := func(format string, args ...any) { out.Problems = append(out.Problems, fmt.Sprintf(format, args...)) }
-	if err := d.CheckGateway(); err != nil {
+	if err := CheckGateway(d); err != nil {
 		add("%v", err)
 	}
 	if rival := d.HostRival(r.Host, t.deployments); rival != nil {
@@ -126,7 +124,7 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 		return out
 	}
 	serving := []GuestState{StateRunning, StateUnhealthy, StateChanged, StateMoving, StateMoveBlocked, StateUserDataFailed, StateOnHold}
-	if g := first(Summarize(d, shadowed, nil), func(g GuestSummary) bool { return g.Contract == r.Contract }); !slices.Contains(serving, g.State) && g.Status.Reason != v1alpha1.ReasonChecksPending {
+	if g := find.First(Summarize(d, shadowed, nil), func(g GuestSummary) bool { return g.Contract == r.Contract }); !slices.Contains(serving, g.State) && g.Status.Reason != v1alpha1.ReasonChecksPending {
 		add("the guest is in the state %s: see kubectl infra list %s", g.State, out.Guest)
 	}
 	if r.Access != v1alpha1.RoutePublic && slices.ContainsFunc(contract.Ports, func(p v1alpha1.ContractPort) bool { return p.Port == r.Port }) {
@@ -135,18 +133,10 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 	return out
 }
 
-// HostRival returns a deployment that keeps the gateway from serving d's route for a host, or nil. Such
-// a deployment gained the host no later than d.
-func (d *Deployment) HostRival(host string, all []*Deployment) *Deployment {
-	return first(all, func(other *Deployment) bool {
-		return other.hasHost(host) && other.Target != d.Target && !other.Status.RoutedSince[host].After(d.Status.RoutedSince[host].Time)
-	})
-}
-
 // CheckGateway returns an error if no gateway serves the deployment's routes.
-func (d *Deployment) CheckGateway() error {
+func CheckGateway(d *Deployment) error {
 	switch {
-	case d.inKCPWorkspace():
+	case inKCPWorkspace(d):
 		return errors.New(noWorkspaceRoutes)
 	case d.Status.GatewayURL == "" && d.Status.ObservedGeneration == 0:
 		return errors.New("no controller has reconciled the deployment yet, so its gateway is unknown: check that the controllers run, and try again")
@@ -156,29 +146,29 @@ func (d *Deployment) CheckGateway() error {
 	return nil
 }
 
-func (d *Deployment) inKCPWorkspace() bool {
+func inKCPWorkspace(d *Deployment) bool {
 	return cmp.Or(d.Meta.Annotations[workspaces.Annotation], workspaces.Default) != workspaces.Default
 }
 
 // Advice returns the next step for a user who has no routes.
 func (t *RouteTable) Advice() string {
-	if slices.ContainsFunc(t.deployments, (*Deployment).inKCPWorkspace) {
+	if slices.ContainsFunc(t.deployments, inKCPWorkspace) {
 		return noWorkspaceRoutes
 	}
 	return "To add one, run: kubectl infra expose NAME PORT"
 }
 
 // localGateway reports whether the gateway serves names below localhost. The port includes its colon.
-func (d *Deployment) localGateway() (port string, ok bool) {
+func localGateway(d *Deployment) (port string, ok bool) {
 	return strings.CutPrefix(d.Status.GatewayURL, "http://*.localhost")
 }
 
 // DefaultHost returns the host of a route whose user has chosen none.
-func (d *Deployment) DefaultHost() (string, error) {
-	if err := d.CheckGateway(); err != nil {
+func DefaultHost(d *Deployment) (string, error) {
+	if err := CheckGateway(d); err != nil {
 		return "", err
 	}
-	if _, local := d.localGateway(); !local {
+	if _, local := localGateway(d); !local {
 		return "", errors.New("--host is required: specify a name whose DNS record points to the gateway, such as app.example.net")
 	}
 	return d.Name + ".localhost", nil
@@ -204,7 +194,7 @@ func (c *Client) EditRoutes(ctx context.Context, edit func(*RouteTable) (*Deploy
 			return err
 		}
 		// Strict validation makes an earlier server reject the routes instead of dropping them.
-		return c.API.RESTClient().Patch(types.MergePatchType).Resource(d.Kind.resource).Name(d.Name).
+		return c.API.RESTClient().Patch(types.MergePatchType).Resource(d.Kind.Resource).Name(d.Name).
 			Param("fieldManager", "kubectl-infra").Param("fieldValidation", metav1.FieldValidationStrict).Body(patch).Do(ctx).Error()
 	})
 }
@@ -283,6 +273,6 @@ func (r *Route) AddLink(name string, now time.Time, lifetime time.Duration) (lin
 
 // LacksProxy reports whether a route of the dev server has a name that only a separate proxy can serve.
 func (r *Route) LacksProxy() bool {
-	_, local := r.Deployment.localGateway()
+	_, local := localGateway(r.Deployment)
 	return local && strings.HasPrefix(r.URL, "https:")
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -40,7 +41,7 @@ func (s *steering) steer(ctx context.Context, p *guestPair, progress Progress) (
 	switch {
 	case helps && !requested:
 		progress = s.offer(p)
-	case helps && p.moveProblem() == "":
+	case helps && p.Deployment.MoveProblem(p.Contract) == "":
 		progress = p.progressOfOldGuest(Progress{Step: "Backing up the old guest"})
 	case requested && !helps && compute.Reason(p.next, v1alpha1.ConditionBidderFound) == v1alpha1.ReasonNoBid:
 		return blocked("the old guest is kept, because its end would not make room for the new one: " + biddingOf(p.next).Obstacle), nil
@@ -135,7 +136,7 @@ func (c *Client) returnToPrevious(ctx context.Context, p *guestPair, o *DataOpti
 		edited.Data.From, edited.Data.RestoreToken = previous.Backup, rand.Text()
 	}
 	if err := o.confirm(ctx, "The old guest of %s has ended. This ends the new guest, whose writes are lost, and requests one like the old guest with backup %s.",
-		p, ShortID(previous.Backup)); err != nil {
+		p, view.ShortID(previous.Backup)); err != nil {
 		return nil, err
 	}
 	result, err := c.editContract(ctx, p.DeclaredGuest, edited, o)

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -41,7 +42,7 @@ func (c *Client) BackupRepositories(ctx context.Context, contracts *Client, secr
 		return nil, err
 	}
 	err = c.Each(ctx, Infras, metav1.ListOptions{ResourceVersion: "0"}, func(o runtime.Object) {
-		d := AsDeployment(o)
+		d := view.AsDeployment(o)
 		for _, contract := range d.ContractNames() {
 			r := DeclaredGuest{d, contract}.BackupRepository()
 			if secret.Name == "" && d.Spec.BackupOf(contract) != nil {

@@ -2,13 +2,12 @@ package client
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -83,54 +82,19 @@ type GuestSummary struct {
 	Current, Replacement *v1alpha1.ComputeContract `json:"-"`
 }
 
-// guestView contains what is known about the guest of one contract.
-type guestView struct {
-	d        *Deployment
-	contract v1alpha1.Contract
-	status   v1alpha1.ContractStatus
-	guest    v1alpha1.ContractGuest
-	// cc is nil if the contract has no ComputeContract, or if the user cannot read it.
-	cc *v1alpha1.ComputeContract
-	// next is the ComputeContract that replaces cc. It is nil unless a replacement is in progress.
-	next *v1alpha1.ComputeContract
-}
-
-// first returns the first matching item, or the zero value.
-func first[T any](items []T, matches func(T) bool) (item T) {
-	if i := slices.IndexFunc(items, matches); i >= 0 {
-		return items[i]
-	}
-	return item
-}
+// guestView summarizes a guest.
+type guestView struct{ *view.Guest }
 
 // Summarize returns one summary for each contract in a deployment's spec or status. The map
 // contains ComputeContracts by name.
 func Summarize(d *Deployment, shadowed bool, contracts map[string]*v1alpha1.ComputeContract) []GuestSummary {
-	names := d.ContractNames()
-	for i := range d.Status.Contracts {
-		if name := d.Status.Contracts[i].Name; !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	out := make([]GuestSummary, len(names))
-	for i, name := range names {
-		v := guestView{
-			d:        d,
-			contract: first(d.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == name }),
-			status:   first(d.Status.Contracts, func(c v1alpha1.ContractStatus) bool { return c.Name == name }),
-			guest:    first(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == name }),
-		}
-		request := first(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == name })
-		if cc := contracts[request.ComputeContract]; cc != nil && cc.UID == request.UID {
-			v.cc = cc
-		}
-		request = first(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == name && !r.Superseded })
-		if cc := contracts[request.ComputeContract]; cc != nil && cc.UID == request.UID {
-			v.next = cc
-		}
+	guests := d.Guests(contracts)
+	out := make([]GuestSummary, len(guests))
+	for i := range guests {
+		v := guestView{&guests[i]}
 		out[i] = v.summary()
-		out[i].Name, out[i].Contract = d.GuestName(name, shadowed), name
-		if s := &out[i]; v.status.Winner != "" && (s.State == StateEnded || s.State == StateFailed) {
+		out[i].Name, out[i].Contract = d.GuestName(v.Contract, shadowed), v.Contract
+		if s := &out[i]; v.Progress.Winner != "" && (s.State == StateEnded || s.State == StateFailed) {
 			s.Message = strings.TrimPrefix(s.Message+"; if its host has kept the disk, run: kubectl infra undelete "+s.Name, "; ")
 		}
 	}
@@ -139,46 +103,28 @@ func Summarize(d *Deployment, shadowed bool, contracts map[string]*v1alpha1.Comp
 
 func (v *guestView) summary() GuestSummary {
 	s := GuestSummary{
-		Kind: v.d.Kind.Name, Deployment: v.d.Name, Host: v.status.Winner, Image: v.contract.Image,
-		CreatedAt: v.d.Meta.CreationTimestamp, Private: v.d.Spec.Record == nil, Backup: v.backup(),
-		Status: v.guestStatus(), Current: v.cc, Replacement: v.next,
+		Kind: v.Deployment.Kind.Name, Deployment: v.Deployment.Name, Host: v.Progress.Winner, Image: v.Spec.Image,
+		CreatedAt: v.Deployment.Meta.CreationTimestamp, Private: v.Deployment.Spec.Record == nil, Backup: v.backup(),
+		Status: v.Status(), Current: v.Current, Replacement: v.Replacement,
 	}
+	v.addLegacyHandover(&s.Status)
 	s.State, s.Message = cmp.Or(stateWords[s.Status.State], GuestState(s.Status.State)), s.Status.Message
 	if s.Backup != nil && s.Message == "" {
 		s.Message = s.Backup.Message
 	}
-	size := v.contract.Resources
-	if v.cc != nil && !isFinal(v.status.Phase) { // An edit of the contract does not change its current guest.
-		size, s.Image, s.Platform = v.cc.Spec.Resources, v.cc.Spec.Image, compute.Platform(v.cc)
+	size := v.Spec.Resources
+	if v.Current != nil && !view.IsFinal(v.Progress.Phase) { // An edit of the contract does not change its current guest.
+		size, s.Image, s.Platform = v.Current.Spec.Resources, v.Current.Spec.Image, compute.Platform(v.Current)
 	}
 	if size != nil {
 		s.Resources = *size
 	}
-	if isFinal(v.status.Phase) {
+	if view.IsFinal(v.Progress.Phase) {
 		return s
 	}
-	s.Endpoints, s.Price, s.EndsAt = v.guest.Endpoints, s.Status.Price, s.Status.EndsAt
+	s.Endpoints, s.Price, s.EndsAt = v.Placement.Endpoints, s.Status.Price, s.Status.EndsAt
 	if s.Price == "0" {
 		s.Price = "free"
 	}
 	return s
-}
-
-// guestStatus returns the contract's entry in status.states. It anticipates a deletion, a hold or a
-// request that the controller has not seen yet.
-func (v *guestView) guestStatus() v1alpha1.GuestStatus {
-	stored := v.d.Status.StateOf(cmp.Or(v.contract.Name, v.status.Name))
-	if stored == nil {
-		return v.legacyStatus()
-	}
-	status := *stored
-	switch deleted := v.d.Meta.DeletionTimestamp; {
-	case deleted != nil && status.State != v1alpha1.GuestEnding:
-		status.State, status.Reason, status.Message, status.Since = v1alpha1.GuestEnding, v1alpha1.ReasonDeleting, "the deployment is being deleted", *deleted
-	case deleted == nil && meta.IsStatusConditionTrue(v.d.Status.Conditions, v1alpha1.ConditionOnHold):
-		status.State, status.Message = v1alpha1.GuestOnHold, conditionMessage(v.d, v1alpha1.ConditionOnHold)
-	case status.State == v1alpha1.GuestStaged && v.contract.State == v1alpha1.ContractRequested:
-		status.State = v1alpha1.GuestRequesting
-	}
-	return status
 }

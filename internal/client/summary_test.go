@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -37,7 +38,7 @@ func TestStateFollowsTheConditionsOfEachGuest(t *testing.T) {
 		c.Message = "b (the cause)"
 		job.Status.Conditions, contracts["b"].Status.Conditions = []metav1.Condition{c}, []metav1.Condition{c}
 		for _, readable := range []map[string]*v1alpha1.ComputeContract{contracts, nil} {
-			guests := Summarize(AsDeployment(job), false, readable)
+			guests := Summarize(view.AsDeployment(job), false, readable)
 			assert.Equal(t, []GuestState{StateRunning, want}, []GuestState{guests[0].State, guests[1].State})
 		}
 	}
@@ -50,10 +51,10 @@ func TestStateFollowsThePhaseAndTheHold(t *testing.T) {
 		v1alpha1.ContractPhaseReleased: StateEnded, v1alpha1.ContractPhaseFailed: StateFailed,
 	} {
 		job.Status.Contracts[0].Phase = phase
-		assert.Equal(t, want, Summarize(AsDeployment(job), false, contracts)[0].State)
+		assert.Equal(t, want, Summarize(view.AsDeployment(job), false, contracts)[0].State)
 	}
 	job.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionOnHold, Status: metav1.ConditionTrue}}
-	assert.Equal(t, StateOnHold, Summarize(AsDeployment(job), false, contracts)[1].State)
+	assert.Equal(t, StateOnHold, Summarize(view.AsDeployment(job), false, contracts)[1].State)
 }
 
 // A guest has powered off, but its deployment does not show that yet. The guest must count as
@@ -63,7 +64,7 @@ func TestAStoppedGuestCanBeStarted(t *testing.T) {
 	contracts["a"].Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoweredOff}}
 	for reason, want := range map[string]GuestState{"": StateStopping, v1alpha1.ReasonPoweredOff: StateStopped} {
 		job.Status.Guests = []v1alpha1.ContractGuest{{Contract: "a", StopReason: reason}}
-		d := AsDeployment(job)
+		d := view.AsDeployment(job)
 		assert.Equal(t, want, Summarize(d, false, contracts)[0].State)
 		assert.Equal(t, want == StateStopped, Start(d, &d.Spec.Contracts[0]) != nil)
 	}
@@ -80,7 +81,7 @@ func TestLegacySummaryReadsTheEndFromTheCondition(t *testing.T) {
 	contracts["a"].Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "the bidder will end the guest at 2030-01-01T12:00:00.000Z: moving",
 	}}
-	guests := Summarize(AsDeployment(job), false, contracts)
+	guests := Summarize(view.AsDeployment(job), false, contracts)
 	require.Equal(t, "0.05 EUR/hour", guests[0].Price)
 	require.Equal(t, time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC), guests[0].EndsAt.UTC())
 	require.Equal(t, job.Status.ExpiresAt, guests[1].EndsAt)
@@ -93,7 +94,7 @@ func TestAHostsTextDoesNotDescribeAnotherGuest(t *testing.T) {
 	job.Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "a (the bidder will end the guest at 2030-01-01T12:00:00Z: x), b (y)",
 	}}
-	guests := Summarize(AsDeployment(job), false, nil)
+	guests := Summarize(view.AsDeployment(job), false, nil)
 	assert.Equal(t, []GuestState{StateEnding, StateRunning}, []GuestState{guests[0].State, guests[1].State})
 	assert.Equal(t, "the bidder will end the guest at 2030-01-01T12:00:00Z: x", guests[0].Message)
 	assert.NotNil(t, guests[0].EndsAt)
@@ -103,7 +104,7 @@ func TestAHostsTextDoesNotDescribeAnotherGuest(t *testing.T) {
 		Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoweredOff, Message: "a (x), b (y)",
 	}}
 	job.Status.Guests = []v1alpha1.ContractGuest{{Contract: "a", StopReason: v1alpha1.ReasonPoweredOff}, {Contract: "b", StopReason: v1alpha1.ReasonSuspended}}
-	guests = Summarize(AsDeployment(job), false, nil)
+	guests = Summarize(view.AsDeployment(job), false, nil)
 	assert.Equal(t, []GuestState{StateStopped, StateSuspended}, []GuestState{guests[0].State, guests[1].State})
 }
 
@@ -114,14 +115,14 @@ func TestSummaryShowsAnEditAndAStoppedGuestThatEnds(t *testing.T) {
 		Type: v1alpha1.ConditionContractsCurrent, Status: metav1.ConditionFalse, Reason: "Changed",
 		Message: "these contracts changed after they were requested: b; stage and request them again to apply the changes",
 	}}
-	guests := Summarize(AsDeployment(job), false, contracts)
+	guests := Summarize(view.AsDeployment(job), false, contracts)
 	assert.Equal(t, []GuestState{StateRunning, StateChanged}, []GuestState{guests[0].State, guests[1].State})
 
 	contracts["a"].Status.Conditions = []metav1.Condition{
 		{Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "it ends soon"},
 		{Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue},
 	}
-	assert.Equal(t, "the guest is stopped, and it ends soon", Summarize(AsDeployment(job), false, contracts)[0].Message)
+	assert.Equal(t, "the guest is stopped, and it ends soon", Summarize(view.AsDeployment(job), false, contracts)[0].Message)
 }
 
 // The conditions name only the first of two blocked moves, and the user cannot read ComputeContracts.
@@ -133,7 +134,7 @@ func TestSummaryShowsTheTypedStateOfEachGuest(t *testing.T) {
 		{Contract: "a", State: v1alpha1.GuestMoveBlocked, Message: "first", Price: "0"},
 		{Contract: "b", State: v1alpha1.GuestMoveBlocked, Message: "second", EndsAt: end},
 	}
-	guests := Summarize(AsDeployment(job), false, nil)
+	guests := Summarize(view.AsDeployment(job), false, nil)
 	assert.Equal(t, []any{StateMoveBlocked, "first", "free"}, []any{guests[0].State, guests[0].Message, guests[0].Price})
 	assert.Equal(t, []any{StateMoveBlocked, "second", end}, []any{guests[1].State, guests[1].Message, guests[1].EndsAt})
 }

@@ -27,12 +27,12 @@ func dataProblem(conditions []metav1.Condition) *metav1.Condition {
 }
 
 func (v *guestView) pair() *guestPair {
-	return &guestPair{DeclaredGuest: DeclaredGuest{v.d, v.contract.Name}, spec: &v.contract, current: v.cc, next: v.next}
+	return &guestPair{DeclaredGuest: DeclaredGuest{v.Deployment, v.Spec.Name}, spec: &v.Spec, current: v.Current, next: v.Replacement}
 }
 
 // backup returns nil if the contract declares no data.
 func (v *guestView) backup() *BackupSummary {
-	if v.contract.Data == nil {
+	if v.Spec.Data == nil {
 		return nil
 	}
 	s, p := &BackupSummary{}, v.pair()
@@ -43,7 +43,7 @@ func (v *guestView) backup() *BackupSummary {
 	if failure := p.remembered().FinalBackupFailure; failure != "" && !p.running() {
 		s.Reason, s.Message = v1alpha1.ReasonFinalBackupFailed, failure
 	}
-	if c := v.condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && dataProblem([]metav1.Condition{*c}) != nil {
+	if c := v.Condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && dataProblem([]metav1.Condition{*c}) != nil {
 		s.Reason, s.Message = c.Reason, c.Message
 	}
 	return s

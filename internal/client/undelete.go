@@ -17,6 +17,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -132,7 +134,7 @@ func (u *undeletion) chooseKind(ctx context.Context) error {
 	hasDisk := func(t Target, d *Deployment) bool {
 		return slices.ContainsFunc(disks, func(disk KeptDisk) bool { return disk.contractIn(t, d, u.Contract) != "" })
 	}
-	if job := (Target{EphemeralInfras, u.Target.Name}); !hasDisk(u.Target, nil) && (hasDisk(job, d) || d != nil && u.Award == "") {
+	if job := (Target{Kind: EphemeralInfras, Name: u.Target.Name}); !hasDisk(u.Target, nil) && (hasDisk(job, d) || d != nil && u.Award == "") {
 		u.Target = job
 	}
 	return nil
@@ -163,7 +165,7 @@ func (u *undeletion) run(ctx context.Context) error {
 	if name := u.holder(ctx, d, disk); name != "" {
 		return u.finish(ctx, name) // An earlier run has undeleted the disk, or has begun to.
 	}
-	if u.Target.Kind == EphemeralInfras && (d == nil || HasEnded(d)) {
+	if u.Target.Kind == EphemeralInfras && (d == nil || view.HasEnded(d)) {
 		u.Target.Kind = Infras
 		fmt.Fprintf(u.Messages, "Warning: ephemeralinfra %s has ended, so the guest returns in %s, which has no deadline\n", u.Target.Name, u.Target.Describe())
 		if d, err = u.settled(ctx); err != nil {
@@ -333,7 +335,7 @@ func (u *undeletion) prepareContract(ctx context.Context, d *Deployment, disk *K
 		return nil
 	}
 	switch state := d.Spec.Contracts[i].State; {
-	case state == v1alpha1.ContractStaged, state == v1alpha1.ContractRequested && isFinal(d.PhaseOf(u.Contract)):
+	case state == v1alpha1.ContractStaged, state == v1alpha1.ContractRequested && view.IsFinal(d.PhaseOf(u.Contract)):
 		return nil
 	case state == v1alpha1.ContractRequested && slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool {
 		return g.Contract == u.Contract && ptr.Deref(g.KeepSeconds, 0) == 0
@@ -347,7 +349,7 @@ func (u *undeletion) prepareContract(ctx context.Context, d *Deployment, disk *K
 	if err := u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractStaged}); err != nil {
 		return err
 	}
-	u.replaced = first(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == u.Contract }).Award
+	u.replaced = find.First(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == u.Contract }).Award
 	_, err := u.settled(ctx)
 	return err
 }

@@ -9,6 +9,8 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -45,14 +47,14 @@ func (u *undeletion) restoreInfra(ctx context.Context, infra *v1alpha1.Infra) er
 
 // restoreContract adds a tombstone's contract to the Infra, staged and with the entries that belong to it.
 func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpec) error {
-	contract := first(was.Contracts, func(c v1alpha1.Contract) bool { return c.Name == u.Contract })
+	contract := find.First(was.Contracts, func(c v1alpha1.Contract) bool { return c.Name == u.Contract })
 	contract.State = v1alpha1.ContractStaged
 	return retry.RetryOnConflict(conflicts, func() error {
 		d, err := u.client.Deployment(ctx, u.Target)
 		if err != nil || d.Declared(u.Contract) != nil {
 			return err
 		}
-		edited := AsDeployment(d.Object.DeepCopyObject())
+		edited := view.AsDeployment(d.Object.DeepCopyObject())
 		spec := edited.Spec
 		spec.Contracts = append(spec.Contracts, contract)
 		spec.Secrets = restoreEntries(spec.Secrets, was.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == u.Contract })

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -60,7 +61,7 @@ func (u *undeletion) settleOwner(ctx context.Context) error {
 		return nil
 	}
 	owner, other := metav1.GetControllerOf(cc), *u
-	if other.Target, other.Contract = (Target{Infras, owner.Name}), cc.Labels[v1alpha1.LabelContract]; owner.Kind == EphemeralInfras.Name {
+	if other.Target, other.Contract = (Target{Kind: Infras, Name: owner.Name}), cc.Labels[v1alpha1.LabelContract]; owner.Kind == EphemeralInfras.Name {
 		other.Target.Kind = EphemeralInfras
 	}
 	_, err = other.settled(ctx)
@@ -72,7 +73,7 @@ func (u *undeletion) ending(d *Deployment) bool {
 	ends := func(r v1alpha1.ContractRequest) bool {
 		i, phase := slices.Index(d.ContractNames(), r.Contract), d.PhaseOf(r.Contract)
 		unwanted := i < 0 || d.Spec.Contracts[i].State != v1alpha1.ContractRequested
-		return (u.Contract == "" || u.Contract == r.Contract) && (r.Superseded || phase == v1alpha1.ContractPhaseReleasing || unwanted && !isFinal(phase))
+		return (u.Contract == "" || u.Contract == r.Contract) && (r.Superseded || phase == v1alpha1.ContractPhaseReleasing || unwanted && !view.IsFinal(phase))
 	}
 	return d.Status.ObservedGeneration < d.Meta.Generation && len(d.Status.Requests) > 0 ||
 		slices.ContainsFunc(d.Status.Requests, ends) || slices.ContainsFunc(d.Status.Replacements, ends)

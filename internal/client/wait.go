@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	watchtools "k8s.io/client-go/tools/watch"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -30,7 +31,7 @@ func (c *Client) Await(ctx context.Context, r Reference, goals []Goal, timeout t
 	d, err := c.FindDeclared(ctx, r)
 	switch {
 	case isMistyped(err) && goals[0].deleted:
-		return r.Target, fmt.Errorf("%w; if the deployment may already be deleted, specify its type, as in %s/%s/%s", err, r.Kind.singular, r.Name, r.Contract)
+		return r.Target, fmt.Errorf("%w; if the deployment may already be deleted, specify its type, as in %s/%s/%s", err, r.Kind.Singular, r.Name, r.Contract)
 	case IsAbsent(err) && goals[0].deleted:
 		if isUnchecked(err) {
 			fmt.Fprintf(warnings, "Warning: %v\n", err)
@@ -52,7 +53,7 @@ func (c *Client) awaitAll(ctx context.Context, d *Deployment, goals []Goal, time
 	if timeout == 0 {
 		for _, g := range goals {
 			if !g.reached(d) {
-				return fmt.Errorf("condition not met for %s", t.plural())
+				return fmt.Errorf("condition not met for %s", t.Plural())
 			}
 		}
 		return nil
@@ -62,7 +63,7 @@ func (c *Client) awaitAll(ctx context.Context, d *Deployment, goals []Goal, time
 	for _, g := range goals {
 		err := c.awaitOne(ctx, t, d.Meta.UID, g)
 		if wait.Interrupted(err) || errors.Is(err, context.DeadlineExceeded) {
-			return fmt.Errorf("timed out waiting for the condition on %s%s", t.plural(), c.NotReadyReason(ctx, t))
+			return fmt.Errorf("timed out waiting for the condition on %s%s", t.Plural(), c.NotReadyReason(ctx, t))
 		}
 		if err != nil {
 			return err
@@ -89,7 +90,7 @@ func (c *Client) NotReadyReason(ctx context.Context, t Target) string {
 // listWatch lists and watches one deployment. It passes each 403 to forbidden(), because an informer
 // would retry it forever.
 func (c *Client) listWatch(t Target, forbidden func(error)) *cache.ListWatch {
-	lw := cache.NewFilteredListWatchFromClient(c.API.RESTClient(), t.Kind.resource, "", func(o *metav1.ListOptions) {
+	lw := cache.NewFilteredListWatchFromClient(c.API.RESTClient(), t.Kind.Resource, "", func(o *metav1.ListOptions) {
 		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", t.Name).String()
 	})
 	check := func(err error) error {
@@ -116,7 +117,7 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	lw := c.listWatch(t, cancel)
-	notFound := apierrors.NewNotFound(schema.GroupResource{Group: socialweb.GroupName, Resource: t.Kind.resource}, t.Name)
+	notFound := apierrors.NewNotFound(schema.GroupResource{Group: socialweb.GroupName, Resource: t.Kind.Resource}, t.Name)
 	gone := func(store cache.Store) (bool, error) {
 		obj, exists, err := store.GetByKey(t.Name)
 		switch {
@@ -129,11 +130,11 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 		}
 		return false, nil
 	}
-	_, err := watchtools.UntilWithSync(ctx, lw, t.Kind.new(), gone, func(e watch.Event) (bool, error) {
+	_, err := watchtools.UntilWithSync(ctx, lw, t.Kind.New(), gone, func(e watch.Event) (bool, error) {
 		if e.Type == watch.Error {
 			return false, nil // the informer lists again
 		}
-		d := AsDeployment(e.Object)
+		d := view.AsDeployment(e.Object)
 		if g.deleted {
 			return e.Type == watch.Deleted || d.Meta.UID != uid || g.reached(d), nil
 		}

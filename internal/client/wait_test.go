@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -32,7 +33,7 @@ func TestWaitEndsWithTheMissingPermission(t *testing.T) {
 		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 		t.Cleanup(cancel)
-		err = c.AwaitGuest(ctx, AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}), "front")
+		err = c.AwaitGuest(ctx, view.AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}), "front")
 		require.ErrorContains(t, err, "cannot "+verb+" infras")
 		require.NoError(t, ctx.Err())
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -37,7 +38,7 @@ func (o *Options) action(g *guest, verb, value string) Action {
 		a.Label = "Close"
 	case "delete":
 		a.Label, a.Confirm, a.Command = "Delete", name, o.command("delete %s", g.Name)
-		a.Warning = "This deletes the guest. " + g.d.Fate(g.Contract, false)
+		a.Warning = "This deletes the guest. " + client.Fate(g.d, g.Contract, false)
 	case "restore":
 		a.Label, a.Confirm, a.Command = "Restore", name, o.command("restore %s --from %s", g.Name, wordOr(value, "ID"))
 		a.Warning = "This replaces the guest with a guest that has the data of this backup. The old guest first takes a final backup. Its other files are not kept."
@@ -197,8 +198,8 @@ func (s *Server) backups(r *http.Request) (*Backups, error) {
 		if item.Inconsistent {
 			kind += ", inconsistent"
 		}
-		b.Table.add(item.ID, []Action{s.opts.action(g, "restore", client.ShortID(item.ID))},
-			client.ShortID(item.ID), timeText(item.Time.Time), units.FormatSize(item.Size), kind)
+		b.Table.add(item.ID, []Action{s.opts.action(g, "restore", view.ShortID(item.ID))},
+			view.ShortID(item.ID), timeText(item.Time.Time), units.FormatSize(item.Size), kind)
 	}
 	b.Warnings = warningsOf(ctx)
 	return b, nil

@@ -134,7 +134,7 @@ func (s *Server) create(r *http.Request, n *NewGuest) (*Result, error) {
 	if len(f.errors) > 0 {
 		return nil, invalid
 	}
-	draft, err := d.Draft()
+	draft, err := client.Draft(d)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -215,7 +216,7 @@ func (h *hub) store(obj runtime.Object, deleted bool) {
 	obj.(metav1.Object).SetManagedFields(nil)
 	switch o := obj.(type) {
 	case *v1alpha1.Infra, *v1alpha1.EphemeralInfra:
-		d := client.AsDeployment(o)
+		d := view.AsDeployment(o)
 		put(h.deployments, d.Target, d, deleted)
 		h.dirty.Insert(d.Name)
 		if deleted {

@@ -37,7 +37,7 @@ func (o *Options) routeLinks(g *guest) (links []Link) {
 		if r.AsLocalhost {
 			link.Note += ", as localhost"
 		}
-		if len(validation.IsDNS1123Subdomain(r.Host)) == 0 && g.d.CheckGateway() == nil {
+		if len(validation.IsDNS1123Subdomain(r.Host)) == 0 && client.CheckGateway(g.d) == nil {
 			link.URL = r.URL
 		}
 		if link.URL != "" && r.Access != v1alpha1.RoutePublic {
@@ -68,7 +68,7 @@ func (o *Options) routeAction(g *guest, a Action) Action {
 	host, link, _ := strings.Cut(a.Value, "/")
 	switch a.Verb {
 	case "expose":
-		suggested, _ := g.d.DefaultHost() // Only a development server has a default.
+		suggested, _ := client.DefaultHost(g.d) // Only a development server has a default.
 		a.Label, a.Title, a.Input = "Expose", text("Expose a service of "+g.Name), "Port"
 		a.Warning, a.Command = "This gives a lasting name to an HTTP port of the guest.", o.command("expose %s PORT --host HOST", g.Name)
 		a.Fields = []Field{
@@ -142,7 +142,7 @@ func (s *Server) editRoute(ctx context.Context, g *guest, host string, edit func
 // name's links would then open that service.
 func (s *Server) expose(ctx context.Context, g *guest, value string, fields map[string]string) (*Result, error) {
 	port, err := parsePort(value)
-	if err := cmp.Or(g.d.CheckGateway(), err); err != nil {
+	if err := cmp.Or(client.CheckGateway(g.d), err); err != nil {
 		return nil, err
 	}
 	wanted := v1alpha1.Route{Host: strings.ToLower(fields["host"]), Contract: g.Contract, Port: int32(port), Access: v1alpha1.RoutePrivate}

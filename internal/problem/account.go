@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -17,7 +17,7 @@ const (
 )
 
 func ofAccount(repo *v1alpha1.AtprotoRepo, now time.Time) []Problem {
-	s, conditions := Subject{Object: accountPrefix + repo.Name, Kind: client.AtprotoRepos.Name, Name: repo.Name}, repo.Status.Conditions
+	s, conditions := Subject{Object: accountPrefix + repo.Name, Kind: view.AtprotoRepos.Name, Name: repo.Name}, repo.Status.Conditions
 	guests := s.firstMatch(orphanRules, conditions, now)
 	if repo.Status.Access == v1alpha1.AccessReadWrite && repo.Spec.Execution != v1alpha1.ExecutionObserveOnly {
 		guests = cmp.Or(guests, s.firstMatch(executorRules, conditions, now))

@@ -10,9 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -20,7 +20,7 @@ import (
 // guest is one contract of a deployment.
 type guest struct {
 	Subject
-	deployment           *client.Deployment
+	deployment           *view.Deployment
 	status               v1alpha1.GuestStatus
 	current, replacement *v1alpha1.ComputeContract
 	now                  time.Time
@@ -31,18 +31,19 @@ type guest struct {
 func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 	infras := map[string]bool{}
 	for _, d := range w.Deployments {
-		if d.Kind == client.Infras {
+		if d.Kind == view.Infras {
 			infras[d.Name] = true
 		}
 	}
 	for _, d := range w.Deployments {
-		shadowed := d.Kind != client.Infras && infras[d.Name]
+		shadowed := d.Kind != view.Infras && infras[d.Name]
 		whole := Subject{Object: d.Arg(), Kind: d.Kind.Name, Name: d.Name}
 		losses := w.ofLosses(d, shadowed, now)
 		problems = append(problems, found(whole.firstMatch(deploymentRules, d.Status.Conditions, now), w.ofRoutes(d, whole))...)
 		problems = slices.Concat(problems, losses, ofShrunkenData(d, now), w.ofCertificates(d, whole, now))
-		for _, summary := range client.Summarize(d, shadowed, w.Contracts) {
-			g := guest{Subject{summary.Name, d.Kind.Name, d.Name, summary.Contract}, d, summary.Status, summary.Current, summary.Replacement, now, w.Offers}
+		for _, v := range d.Guests(w.Contracts) {
+			subject := Subject{d.GuestName(v.Contract, shadowed), d.Kind.Name, d.Name, v.Contract}
+			g := guest{subject, d, v.Status(), v.Current, v.Replacement, now, w.Offers}
 			if !slices.ContainsFunc(losses, g.isLostBy) {
 				problems = slices.Concat(problems, g.problems(), g.reported(g.current, now))
 			}
@@ -50,7 +51,7 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 	}
 	for name, cc := range w.Contracts {
 		if cc.Labels[v1alpha1.LabelKind] == "" {
-			problems = append(problems, Subject{Object: "cc/" + name, Kind: client.ComputeContracts.Name, Name: name}.ofUnowned(cc, now)...)
+			problems = append(problems, Subject{Object: "cc/" + name, Kind: view.ComputeContracts.Name, Name: name}.ofUnowned(cc, now)...)
 		}
 	}
 	return problems
@@ -173,14 +174,14 @@ func (g *guest) missingGuest() *Problem {
 	switch state := g.status.State; {
 	case state == v1alpha1.GuestOnHold || d.Meta.DeletionTimestamp != nil:
 		return nil
-	case state == v1alpha1.GuestEnded && d.Kind != client.Infras:
+	case state == v1alpha1.GuestEnded && d.Kind != view.Infras:
 		return nil // A job is expected to end.
 	case g.status.Doubt != "":
 		p = g.problem(ReasonNoGuest, Critical, "The guest may still run. Adopt it if it is an orphan, and otherwise stage and request the contract", "orphans")
 	case g.current != nil && timeOf(g.current.Status.KeptUntil).After(g.now) && g.hasFinished():
 		p = g.problem(ReasonGuestEnded, Critical, "If you still need the guest, bring it back", "undelete NAME")
 		p.Deadline = g.current.Status.KeptUntil.Time
-	case g.hasFinished() && d.Kind != client.Infras:
+	case g.hasFinished() && d.Kind != view.Infras:
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and create the guest again after deleting it", "delete NAME")
 	case g.hasFinished():
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and request the contract again after staging it", "stage NAME")

@@ -11,8 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -30,7 +30,7 @@ func runningGuest() (*Workspace, *v1alpha1.Infra, *v1alpha1.ComputeContract) {
 	infra.Status.Contracts = []v1alpha1.ContractStatus{{Name: "main", Phase: v1alpha1.ContractPhaseDeployed}}
 	infra.Status.Requests = []v1alpha1.ContractRequest{{Contract: "main", ComputeContract: cc.Name}}
 	infra.Status.States = []v1alpha1.GuestStatus{{Contract: "main", State: v1alpha1.GuestRunning, Since: started}}
-	return &Workspace{Deployments: []*client.Deployment{client.AsDeployment(infra)}, Contracts: map[string]*v1alpha1.ComputeContract{cc.Name: cc}}, infra, cc
+	return &Workspace{Deployments: []*view.Deployment{view.AsDeployment(infra)}, Contracts: map[string]*v1alpha1.ComputeContract{cc.Name: cc}}, infra, cc
 }
 
 func addCheck(cc *v1alpha1.ComputeContract) {
@@ -85,15 +85,15 @@ func TestLossLastsUntilItIsDismissedOrAWeekOld(t *testing.T) {
 }
 
 func TestUnreadKindIsAProblemWithBoundedText(t *testing.T) {
-	p := only(t, &Workspace{Unread: map[*client.Kind]error{client.Infras: errors.New(strings.Repeat("\x1b[2J\n", 1000))}}, now)
+	p := only(t, &Workspace{Unread: map[*view.Kind]error{view.Infras: errors.New(strings.Repeat("\x1b[2J\n", 1000))}}, now)
 	require.Equal(t, ReasonUnreadable, p.Reason)
 	require.False(t, strings.ContainsAny(p.Message, "\x1b\n"))
 	require.Less(t, len(p.Message), 2000)
 }
 
 func TestOnlyErrorsThatCanHideAProblemCount(t *testing.T) {
-	for kind, want := range map[*client.Kind][]int32{
-		client.AtprotoRepos: {403, 404, 503}, client.ComputeContracts: {403, 503}, client.ComputeOffers: {503}, client.ManagedDeployments: {503},
+	for kind, want := range map[*view.Kind][]int32{
+		view.AtprotoRepos: {403, 404, 503}, view.ComputeContracts: {403, 503}, view.ComputeOffers: {503}, view.ManagedDeployments: {503},
 	} {
 		for _, code := range []int32{403, 404, 503} {
 			w := NewWorkspace()
@@ -142,7 +142,7 @@ func TestOnlyHealthOrTheOwnerEndsAProblem(t *testing.T) {
 		}, false},
 		"its state is outdated": {func(_ *Workspace, _ *v1alpha1.Infra, cc *v1alpha1.ComputeContract) { cc.Status.Conditions = nil }, false},
 		"it cannot be read": {func(w *Workspace, _ *v1alpha1.Infra, _ *v1alpha1.ComputeContract) {
-			w.Deployments, w.Unread = nil, map[*client.Kind]error{client.Infras: errors.New("timeout")}
+			w.Deployments, w.Unread = nil, map[*view.Kind]error{view.Infras: errors.New("timeout")}
 		}, false},
 		"it was deleted": {func(w *Workspace, _ *v1alpha1.Infra, _ *v1alpha1.ComputeContract) { w.Deployments = nil }, true},
 		"it was stopped": {func(_ *Workspace, i *v1alpha1.Infra, cc *v1alpha1.ComputeContract) {
@@ -152,7 +152,7 @@ func TestOnlyHealthOrTheOwnerEndsAProblem(t *testing.T) {
 		w, infra, cc := runningGuest()
 		cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: isTrue}}
 		c.change(w, infra, cc)
-		require.Equal(t, c.recovered, w.Recovered(&Problem{Subject: Subject{Kind: client.Infras.Name, Name: "db", Contract: "main"}}), name)
+		require.Equal(t, c.recovered, w.Recovered(&Problem{Subject: Subject{Kind: view.Infras.Name, Name: "db", Contract: "main"}}), name)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -42,8 +42,8 @@ func (w *Workspace) ofHost() (problems []Problem) {
 }
 
 func ofOffer(o *hosting.ComputeOffer) (problems []Problem) {
-	s := Subject{Object: "computeoffer/" + o.Name, Kind: client.ComputeOffers.Name, Name: o.Name}
-	for _, c := range client.FailingConditions(o) {
+	s := Subject{Object: "computeoffer/" + o.Name, Kind: view.ComputeOffers.Name, Name: o.Name}
+	for _, c := range view.FailingConditions(o) {
 		// Missing isolation is a lasting property of the machine that the host has chosen.
 		if c.Type == hosting.ConditionIsolated || c.Reason == reasonOfferEnding {
 			continue
@@ -60,7 +60,7 @@ func ofOffer(o *hosting.ComputeOffer) (problems []Problem) {
 func ofHosted(code string, guests []*hosting.ManagedDeployment) Problem {
 	first := slices.MinFunc(guests, func(a, b *hosting.ManagedDeployment) int { return cmp.Compare(a.Name, b.Name) })
 	p := Problem{
-		Subject: Subject{Object: "manageddeployments", Kind: client.ManagedDeployments.Name}, Reason: code, Severity: Critical,
+		Subject: Subject{Object: "manageddeployments", Kind: view.ManagedDeployments.Name}, Reason: code, Severity: Critical,
 		Message: "the hosted guest " + first.Name + " is affected", Remedy: "Remove the cause, and check the hosted guests", Command: []string{"host"},
 	}
 	if code == codeDiskNotGrown {

@@ -8,10 +8,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/health"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -22,7 +22,7 @@ var lossCauses = map[string]string{
 }
 
 // ofLosses returns a problem for each loss that has neither expired nor been dismissed.
-func (w *Workspace) ofLosses(d *client.Deployment, shadowed bool, now time.Time) (problems []Problem) {
+func (w *Workspace) ofLosses(d *view.Deployment, shadowed bool, now time.Time) (problems []Problem) {
 	if d.Meta.DeletionTimestamp != nil {
 		return nil
 	}
@@ -56,7 +56,7 @@ func (w *Workspace) ofLosses(d *client.Deployment, shadowed bool, now time.Time)
 }
 
 // ofShrunkenData returns a problem for each contract whose backups have lost nearly all of their data.
-func ofShrunkenData(d *client.Deployment, now time.Time) (problems []Problem) {
+func ofShrunkenData(d *view.Deployment, now time.Time) (problems []Problem) {
 	for _, data := range d.Status.Data {
 		if !d.HasData(data.Contract) || d.Meta.DeletionTimestamp != nil {
 			continue
@@ -69,7 +69,7 @@ func ofShrunkenData(d *client.Deployment, now time.Time) (problems []Problem) {
 		problems = append(problems, Problem{
 			Subject: s, Reason: ReasonDataShrank, Severity: Critical, Message: full.String(), Deadline: full.KeptUntil, FullBackup: full.ID,
 			Remedy:  "If you have deleted the data on purpose, dismiss this problem with `kubectl infra status " + s.Object + " --dismiss`. Otherwise, restore it",
-			Command: s.command("restore NAME --from " + client.ShortID(full.ID)),
+			Command: s.command("restore NAME --from " + view.ShortID(full.ID)),
 		})
 	}
 	return problems
@@ -86,7 +86,7 @@ func (w *Workspace) undeletedAs(award string) string {
 }
 
 // getsAnotherGuest reports whether a lost guest's contract has a new guest, or gets one automatically.
-func getsAnotherGuest(d *client.Deployment, loss v1alpha1.GuestLoss) bool {
+func getsAnotherGuest(d *view.Deployment, loss v1alpha1.GuestLoss) bool {
 	c := d.Declared(loss.Contract)
 	switch {
 	case c == nil || c.State != v1alpha1.ContractRequested:

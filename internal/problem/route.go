@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // ofRoutes returns a problem for the first route whose host another deployment has taken, or nil.
-func (w *Workspace) ofRoutes(d *client.Deployment, s Subject) *Problem {
+func (w *Workspace) ofRoutes(d *view.Deployment, s Subject) *Problem {
 	for _, r := range d.Spec.Routes {
 		if rival := d.HostRival(r.Host, w.Deployments); rival != nil {
 			return &Problem{
@@ -51,9 +51,9 @@ func OfCertificate(host string, f *v1alpha1.CertificateFailure, now time.Time) *
 }
 
 // ofCertificates returns a problem for each failure of a deployment's routes.
-func (w *Workspace) ofCertificates(d *client.Deployment, s Subject, now time.Time) (problems []Problem) {
+func (w *Workspace) ofCertificates(d *view.Deployment, s Subject, now time.Time) (problems []Problem) {
 	for _, r := range d.Spec.Routes {
-		if failure := client.CertificateFailure(w.Repos, r.Host); failure != nil {
+		if failure := view.CertificateFailure(w.Repos, r.Host); failure != nil {
 			p := OfCertificate(r.Host, failure, now)
 			p.Subject = s
 			problems = append(problems, *p)
@@ -63,11 +63,11 @@ func (w *Workspace) ofCertificates(d *client.Deployment, s Subject, now time.Tim
 }
 
 // RouteFaults describes the faults of a route that its deployment does not show.
-func (w *Workspace) RouteFaults(d *client.Deployment, r v1alpha1.Route) (faults []string) {
-	if client.CertificateFailure(w.Repos, r.Host) != nil {
+func (w *Workspace) RouteFaults(d *view.Deployment, r v1alpha1.Route) (faults []string) {
+	if view.CertificateFailure(w.Repos, r.Host) != nil {
 		faults = append(faults, "the certificate is missing or expires soon: see kubectl infra status")
 	}
-	for _, g := range client.Summarize(d, false, w.Contracts) {
+	for _, g := range d.Guests(w.Contracts) {
 		if closed := compute.Condition(g.Current, v1alpha1.ConditionRoutesOpen, isFalse); closed != nil && g.Contract == r.Contract {
 			faults = append(faults, printable.Line(closed.Message))
 		}

@@ -8,14 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 func TestCertificatesOfRoutesAreProblems(t *testing.T) {
 	w, infra, _ := runningGuest()
 	infra.Spec.Routes = []v1alpha1.Route{{Host: "app.example.net"}}
-	w.Deployments = []*client.Deployment{client.AsDeployment(infra)}
+	w.Deployments = []*view.Deployment{view.AsDeployment(infra)}
 	list := func(f v1alpha1.CertificateFailure) []Problem {
 		w.Repos = []v1alpha1.AtprotoRepo{{Status: v1alpha1.AtprotoRepoStatus{HTTPS: &v1alpha1.HTTPSStatus{Failures: []v1alpha1.CertificateFailure{f}}}}}
 		return List(w, now)
@@ -42,7 +42,7 @@ func TestCertificatesOfRoutesAreProblems(t *testing.T) {
 
 func TestAClosedPortIsAFaultOfItsGuestsRoutes(t *testing.T) {
 	w, infra, cc := runningGuest()
-	d, route := client.AsDeployment(infra), v1alpha1.Route{Contract: infra.Spec.Contracts[0].Name}
+	d, route := view.AsDeployment(infra), v1alpha1.Route{Contract: infra.Spec.Contracts[0].Name}
 	assert.Empty(t, w.RouteFaults(d, route))
 	cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionRoutesOpen, Status: isFalse, Message: "nothing listens"}}
 	assert.Equal(t, []string{"nothing listens"}, w.RouteFaults(d, route))

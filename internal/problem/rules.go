@@ -7,9 +7,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/health"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -121,7 +121,7 @@ func (s Subject) firstMatch(rules []rule, conditions []metav1.Condition, now tim
 
 // addReplacement adds the steps that replace the guest of a problem.
 func (p *Problem) addReplacement() {
-	if p.Kind != client.Infras.Name {
+	if p.Kind != view.Infras.Name {
 		p.Remedy += ". Then delete the guest, and create it again"
 		return
 	}

@@ -32,7 +32,7 @@ func TestFailedDeliveryAndOutage(t *testing.T) {
 	to := notifier.Receivers{URLFile: inbox.URLFile, PingURLFile: pings.URLFile}
 	c, stop := testreceiver.RunNotifier(t, d.Config, to)
 	reasons := func() (list []string) {
-		for _, p := range problem.List(problem.Read(t.Context(), api, api), c.Now()) {
+		for _, p := range problem.List(api.ReadWorkspace(t.Context(), api), c.Now()) {
 			require.NotContains(t, p.Message, testreceiver.Token)
 			list = append(list, p.Reason)
 		}

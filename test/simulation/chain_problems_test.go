@@ -9,9 +9,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	modelview "socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -44,9 +44,9 @@ func (s *site) workspace() *problem.Workspace {
 	w := &problem.Workspace{Contracts: s.contracts.items, Repos: []v1alpha1.AtprotoRepo{*s.repo}}
 	for _, v := range sortedValues(s.views) {
 		if v.Kind == lifecycle.KindInfra {
-			w.Deployments = append(w.Deployments, client.AsDeployment(v.Infra()))
+			w.Deployments = append(w.Deployments, modelview.AsDeployment(v.Infra()))
 		} else {
-			w.Deployments = append(w.Deployments, client.AsDeployment(v.EphemeralInfra()))
+			w.Deployments = append(w.Deployments, modelview.AsDeployment(v.EphemeralInfra()))
 		}
 	}
 	return w

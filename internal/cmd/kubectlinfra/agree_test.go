@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -20,7 +21,7 @@ func testAgreeAfterAConflict(t *testing.T, p plugin) {
 		config.Wrap(func(rt http.RoundTripper) http.RoundTripper { return &afterRead{RoundTripper: rt, do: write} })
 		c, err := client.New(config)
 		require.NoError(t, err)
-		d := client.AsDeployment(p.get(t, name))
+		d := view.AsDeployment(p.get(t, name))
 		return c.Agree(t.Context(), &client.Agreement{DeclaredGuest: client.DeclaredGuest{Deployment: d, Contract: "a"}, Declared: d.Declared("a")})
 	}
 	require.NoError(t, agreeAfter(func() {

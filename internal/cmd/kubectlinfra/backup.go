@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
@@ -36,7 +37,7 @@ func newBackup(f *factory, s Streams) *cobra.Command {
 		case m.output != "":
 			err = s.encode(backup, m.output)
 		default:
-			_, err = fmt.Fprintf(s.Out, "%s contract/%s backed up as %s (%s)\n", g.Deployment.Target, g.Contract, client.ShortID(backup.ID), units.FormatSize(backup.Size))
+			_, err = fmt.Fprintf(s.Out, "%s contract/%s backed up as %s (%s)\n", g.Deployment.Target, g.Contract, view.ShortID(backup.ID), units.FormatSize(backup.Size))
 		}
 		return err
 	})

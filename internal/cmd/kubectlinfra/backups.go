@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -195,7 +196,7 @@ func (o *backupsOptions) printTable(list *client.BackupList) error {
 		}
 		switch o.output {
 		case "":
-			row[0] = client.ShortID(b.ID)
+			row[0] = view.ShortID(b.ID)
 		case "name":
 			row = row[:1]
 		}
@@ -228,7 +229,7 @@ func (f *factory) completeBackups(cmd *cobra.Command, args []string, _ string) (
 	if declared, ok := g.(client.DeclaredGuest); ok && err == nil {
 		if list, err := contracts.Backups(ctx, declared); err == nil {
 			for _, b := range list.Items {
-				ids = append(ids, fmt.Sprintf("%s\t%s %s", client.ShortID(b.ID), b.Time.UTC().Format(time.RFC3339), b.Kind))
+				ids = append(ids, fmt.Sprintf("%s\t%s %s", view.ShortID(b.ID), b.Time.UTC().Format(time.RFC3339), b.Kind))
 			}
 		}
 	}

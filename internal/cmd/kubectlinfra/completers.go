@@ -15,6 +15,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 )
 
 // completionTimeout limits the API requests for one shell completion.
@@ -63,7 +64,7 @@ func (f *factory) completeNames(limit int, kinds ...*client.Kind) completer {
 					name = k.Short + "/" + name
 				}
 				if !slices.Contains(args, name) {
-					out = append(out, nameCompletions(name, client.AsDeployment(o), toComplete)...)
+					out = append(out, nameCompletions(name, view.AsDeployment(o), toComplete)...)
 				}
 			})
 			if err == nil && k == client.Infras {
@@ -78,7 +79,7 @@ func (f *factory) completeNames(limit int, kinds ...*client.Kind) completer {
 // of a deployment and a slash, it returns the names of the deployment's guests instead.
 func nameCompletions(name string, d *client.Deployment, toComplete string) []string {
 	switch {
-	case d != nil && strings.HasPrefix(toComplete, name+"/") && !client.IsType(name):
+	case d != nil && strings.HasPrefix(toComplete, name+"/") && !view.IsType(name):
 		guests := d.ContractNames()
 		for i := range guests {
 			guests[i] = name + "/" + guests[i]

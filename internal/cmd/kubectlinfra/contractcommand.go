@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -157,7 +158,7 @@ func (m *contractCommand) printResult(d *client.Deployment, contracts, changed [
 // warn prints a warning if the change will have no effect. The set contains the contracts whose
 // state was Released before the change.
 func (m *contractCommand) warn(d *client.Deployment, contracts []string, released sets.Set[string]) {
-	if client.HasEnded(d) && m.name != "release" {
+	if view.HasEnded(d) && m.name != "release" {
 		fmt.Fprintf(m.Err, "Warning: %s has ended, so this change has no effect; to run it again, %s\n", d.Describe(), client.RerunAdvice)
 		return
 	}

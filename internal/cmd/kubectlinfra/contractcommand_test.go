@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
@@ -79,7 +80,7 @@ func testRequestOfAnEndedContract(t *testing.T, p plugin) {
 	p.run(t, "stage", "ended/a")
 	c, err := client.New(p.Config)
 	require.NoError(t, err)
-	unseen := client.AsDeployment(p.get(t, "ended"))
+	unseen := view.AsDeployment(p.get(t, "ended"))
 	brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	require.ErrorContains(t, c.CheckRequestable(brief, unseen, []string{"a"}), "is not Staged yet")
@@ -204,7 +205,7 @@ func TestChangingAnEndedJobWarns(t *testing.T) {
 	job := &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{Name: "batch"}}
 	job.Status.Contracts = []v1alpha1.ContractStatus{{Name: "job", Phase: v1alpha1.ContractPhaseReleased}}
 	job.Status.EndedAt = new(metav1.Now())
-	d := client.AsDeployment(job)
+	d := view.AsDeployment(job)
 	require.ErrorContains(t, new(client.Client).CheckRequestable(t.Context(), d, nil), client.RerunAdvice)
 	for _, name := range []string{"stage", "request"} {
 		var warnings strings.Builder

@@ -41,7 +41,7 @@ func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, cha
 		}
 		ask = true
 		confirmed.Insert(id)
-		fmt.Fprintf(m.Err, "This ends the guest of contract %q of %s. %s\n", status.Name, d.Describe(), d.Fate(status.Name, m.skipBackup))
+		fmt.Fprintf(m.Err, "This ends the guest of contract %q of %s. %s\n", status.Name, d.Describe(), client.Fate(d, status.Name, m.skipBackup))
 	}
 	if !ask {
 		return nil

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -137,7 +138,7 @@ func (o *createOptions) splitName(lasting *client.LastingOptions) error {
 	name, contract, found := strings.Cut(lasting.Name, "/")
 	switch {
 	case !found:
-	case client.IsType(name):
+	case view.IsType(name):
 		return fmt.Errorf("invalid name %q: %s is a type, so omit it or choose another name", lasting.Name, name)
 	case len(validation.IsDNS1123Label(contract)) > 0:
 		return fmt.Errorf("invalid name %q: after the slash, use at most 63 lower case letters, digits and '-', as in shop/db", lasting.Name)
@@ -202,10 +203,10 @@ func (o *createOptions) awaitData(ctx context.Context, f *factory, c *client.Cli
 	case err != nil || id == "":
 	case o.from == "":
 		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups, so the guest has the data of backup %s; "+
-			"to start empty, run kubectl infra restore %s --from none", client.ShortID(id), path.Join(d.Name, o.contract)))
+			"to start empty, run kubectl infra restore %s --from none", view.ShortID(id), path.Join(d.Name, o.contract)))
 	case from.None || !strings.HasPrefix(id, from.ID):
 		return fmt.Errorf("an earlier guest with this name has already used this --from, so this guest has the data of backup %s instead: "+
-			"upgrade the server, or choose another name", client.ShortID(id))
+			"upgrade the server, or choose another name", view.ShortID(id))
 	}
 	return err
 }
@@ -299,7 +300,7 @@ func (o *createOptions) printResult(d *client.Deployment) (err error) {
 	case o.dryRun == dryRunNone:
 		return o.encode(manifest(d), o.output)
 	}
-	fields, err := d.Draft()
+	fields, err := client.Draft(d)
 	if err != nil {
 		return err
 	}

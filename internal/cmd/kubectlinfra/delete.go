@@ -143,8 +143,8 @@ func (o *deleteOptions) confirm(ctx context.Context, plan []*client.Deletion) er
 			fmt.Fprintf(o.Err, "This deletes %s.\n", d.Describe())
 		}
 		for _, name := range x.Contracts {
-			if i := slices.IndexFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == name }); i >= 0 && d.EndedError(name) == nil {
-				fmt.Fprintf(o.Err, "This ends the guest of contract %q of %s. %s\n", name, d.Describe(), d.Fate(name, o.skipBackup))
+			if i := slices.IndexFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == name }); i >= 0 && client.EndedError(d, name) == nil {
+				fmt.Fprintf(o.Err, "This ends the guest of contract %q of %s. %s\n", name, d.Describe(), client.Fate(d, name, o.skipBackup))
 			} else if !x.Whole() {
 				fmt.Fprintf(o.Err, "This removes contract %q from %s.\n", name, d.Describe())
 			}

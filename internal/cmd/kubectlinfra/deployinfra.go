@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -42,7 +43,7 @@ func (r *deployRun) infra(ctx context.Context) (*client.Deployment, error) {
 	case r.from != "":
 		return nil, fmt.Errorf("--from applies only to a new project: omit it, or replace the data with kubectl infra restore %s --from %s", r.args(), r.from)
 	}
-	d := client.AsDeployment(r.stored.Infra.Object.DeepCopyObject())
+	d := view.AsDeployment(r.stored.Infra.Object.DeepCopyObject())
 	c, changed := d.Declared(client.GuestContract), r.cmd.Flags().Changed
 	for flag, apply := range map[string]func(){
 		"image": func() { c.Image = guest.Image }, "bidder": func() { c.BidderDIDs = guest.Bidders }, "port": func() { c.Ports = ports },
@@ -80,7 +81,7 @@ func (r *deployRun) newInfra(ctx context.Context, guest client.GuestOptions, por
 	o.DataPaths = r.project.DataPaths(o.DataPaths)
 	d, err := client.LastingDeployment(o)
 	if err == nil {
-		d.Meta.Labels = map[string]string{client.LabelProject: "true"}
+		d.Meta.Labels = map[string]string{view.LabelProject: "true"}
 	}
 	return d, err
 }
@@ -152,12 +153,12 @@ func (r *deployRun) preview(ctx context.Context, wanted *client.Deployment) (err
 	}
 	// Routes, approvals and other lists that deploy does not write stay out of the manifest, so that applying it keeps them.
 	c := wanted.Declared(client.GuestContract)
-	own := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: r.Name, Labels: map[string]string{client.LabelProject: "true"}}, Spec: v1alpha1.InfraSpec{
+	own := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: r.Name, Labels: map[string]string{view.LabelProject: "true"}}, Spec: v1alpha1.InfraSpec{
 		Private: wanted.Spec.Private, Contracts: []v1alpha1.Contract{*c}, Checks: wanted.Spec.Checks,
 		Secrets: []v1alpha1.ContractSecret{{Contract: c.Name, SecretRef: r.stored.SecretRef}},
 		Backups: []v1alpha1.ContractBackup{{Contract: c.Name, SecretRef: ptr.Deref(wanted.Spec.BackupOf(c.Name), v1alpha1.ContractBackup{}).SecretRef}},
 	}}
-	infra, err := client.AsDeployment(own).Draft()
+	infra, err := client.Draft(view.AsDeployment(own))
 	if err != nil {
 		return err
 	}

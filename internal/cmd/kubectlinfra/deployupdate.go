@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -136,7 +137,7 @@ func (r *deployRun) secretProblem(ctx context.Context, d *client.Deployment) err
 
 func (r *deployRun) restoreAdvice() string {
 	return fmt.Sprintf("The update may have changed the data. To return to the data from before it, and lose all later writes, run: "+
-		"kubectl infra restore %s --from %s", r.args(), client.ShortID(r.backupToRestore))
+		"kubectl infra restore %s --from %s", r.args(), view.ShortID(r.backupToRestore))
 }
 
 // withRestoreAdvice extends the error of a rollback, which fails if the old project cannot read the migrated data.

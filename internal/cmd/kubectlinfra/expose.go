@@ -141,7 +141,7 @@ func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable) (out cl
 	if r.Host == "" && len(same) == 1 {
 		r.Host = same[0].Host
 	} else if r.Host == "" && err == nil {
-		r.Host, err = d.DefaultHost()
+		r.Host, err = client.DefaultHost(d)
 	}
 	if err != nil {
 		return out, err

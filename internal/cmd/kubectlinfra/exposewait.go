@@ -18,6 +18,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -61,16 +62,16 @@ func (o *exposeOptions) awaitName(ctx context.Context, c *client.Client, r clien
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	repos, err := readRepos(ctx, c)
-	if !client.ObtainsCertificates(repos) {
+	if !view.ObtainsCertificates(repos) {
 		return err
 	}
 	fmt.Fprintf(o.Err, "Waiting until %s answers.\n", r.Host)
 	_, token, _ := strings.Cut(link, "?token=")
-	w := nameWait{host: r.Host, earlier: client.CertificateFailure(repos, r.Host)}
+	w := nameWait{host: r.Host, earlier: view.CertificateFailure(repos, r.Host)}
 	err = wait.PollUntilContextCancel(ctx, namePollInterval, true, func(ctx context.Context) (bool, error) {
 		visit := visitName(ctx, r.URL, token)
 		repos, _ := readRepos(ctx, c) // In an outage, the visit alone decides.
-		return ctx.Err() == nil && w.observe(visit, client.CertificateFailure(repos, r.Host), o.Clock.Now()), nil
+		return ctx.Err() == nil && w.observe(visit, view.CertificateFailure(repos, r.Host), o.Clock.Now()), nil
 	})
 	switch {
 	case w.cause != nil:

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
@@ -69,7 +70,7 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 		f := p.follow(t, "slow")
 		proceed()
 		awaitText(t, &f.out, "first\n")
-		running := client.AsDeployment(p.get(t, "slow"))
+		running := view.AsDeployment(p.get(t, "slow"))
 		p.do(t.Context(), "ssh", "slow", "--", "touch /root/go") // the power-off may close this connection
 		assert.Equal(t, 0, <-f.code, f.err.String())
 		assert.Equal(t, "first\nlast\n", f.out.String())

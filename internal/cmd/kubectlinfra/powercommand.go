@@ -36,7 +36,7 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 		for i := range d.Spec.Contracts {
 			contract := &d.Spec.Contracts[i]
 			request := slices.IndexFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract.Name })
-			switch ended := d.EndedError(contract.Name); {
+			switch ended := client.EndedError(d, contract.Name); {
 			case !slices.Contains(contracts, contract.Name):
 			case ended != nil && (request < 0 || contract.State != v1alpha1.ContractRequested):
 				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed: %v\n", contract.Name, ended)

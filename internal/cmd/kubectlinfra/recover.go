@@ -215,7 +215,7 @@ func (o *recoverOptions) await(ctx context.Context, f *factory, plan *recoverpla
 func (o *recoverOptions) awaitNoProblems(ctx context.Context) {
 	var problems []problem.Problem
 	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, problemsTimeout, true, func(context.Context) (bool, error) {
-		problems = problem.List(problem.Read(ctx, o.rescue.Client, o.rescue.Client), o.Clock.Now())
+		problems = problem.List(o.rescue.Client.ReadWorkspace(ctx, o.rescue.Client), o.Clock.Now())
 		return len(problems) == 0, nil
 	})
 	if len(problems) > 0 {

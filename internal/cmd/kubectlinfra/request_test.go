@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -20,7 +20,7 @@ func TestRequestDuringARelease(t *testing.T) {
 	var out strings.Builder
 	m := &contractCommand{}
 	m.name, m.Err = "request", &out
-	m.warn(client.AsDeployment(infra), []string{"a", "b", "c"}, sets.New("b"))
+	m.warn(view.AsDeployment(infra), []string{"a", "b", "c"}, sets.New("b"))
 	require.Contains(t, out.String(), "contract a was released")
 	require.Contains(t, out.String(), "contract b was released")
 	require.NotContains(t, out.String(), "contract c")

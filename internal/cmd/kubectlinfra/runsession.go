@@ -185,7 +185,7 @@ func (r *runSession) refresh(ctx context.Context) (d *client.Deployment, ended e
 	defer cancel()
 	d, err := r.client.Deployment(ctx, r.target)
 	gone := apierrors.IsNotFound(err) && !apierrors.IsUnexpectedServerError(err) ||
-		err == nil && (d.Meta.DeletionTimestamp != nil || d.EndedError(client.GuestContract) != nil)
+		err == nil && (d.Meta.DeletionTimestamp != nil || client.EndedError(d, client.GuestContract) != nil)
 	switch {
 	case !r.Clock.Now().Before(r.expiry().Add(-time.Second)) && (gone || err == nil):
 		return nil, fmt.Errorf("the guest reached its lifetime of %s: to keep a guest longer, raise --ttl", r.lifetime())

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 )
 
 // newSCP returns `kubectl infra scp`.
@@ -104,7 +105,7 @@ func cutGuest(arg string, bare bool) (guest, path string, ok bool) {
 // contract named NAME, that contract takes precedence.
 func (f *factory) scpGuest(ctx context.Context, guest string) ([]string, error) {
 	declared := strings.Split(guest, "/")
-	if len(declared) != 2 || !client.IsType(declared[0]) {
+	if len(declared) != 2 || !view.IsType(declared[0]) {
 		return []string{guest}, nil
 	}
 	c, r, err := f.open(declared[0])

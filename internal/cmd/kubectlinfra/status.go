@@ -75,7 +75,7 @@ func (f *factory) workspace(ctx context.Context) (*client.Client, *problem.Works
 	if err != nil {
 		return nil, nil, err
 	}
-	return c, problem.Read(ctx, c, contracts), nil
+	return c, c.ReadWorkspace(ctx, contracts), nil
 }
 
 // run returns the problems that remain after any dismissal.
@@ -97,7 +97,7 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 		if err != nil {
 			return nil, err
 		}
-		if subjects[i], err = w.Find(r); err != nil {
+		if subjects[i], err = client.FindSubject(w, r); err != nil {
 			return nil, err
 		}
 	}
@@ -128,7 +128,7 @@ func (o *statusOptions) refreshReports(ctx context.Context, f *factory, c *clien
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	for _, name := range w.RefreshReports(ctx, contracts, subjects, o.Clock.Now()) {
+	for _, name := range contracts.RefreshReports(ctx, w, subjects, o.Clock.Now()) {
 		fmt.Fprintf(o.Err, "Warning: %s does not answer from this computer, so it may have run out of memory. If that lasts, restart it.\n", printable.Line(name))
 	}
 	return nil
@@ -150,7 +150,7 @@ func (o *statusOptions) dismissLosses(ctx context.Context, c *client.Client, w *
 		fmt.Fprintln(o.Err, "There is no loss to dismiss. Other problems end when you remove their cause.")
 	}
 	for _, loss := range losses {
-		if err := w.Dismiss(ctx, c, &loss); err != nil {
+		if err := c.Dismiss(ctx, w, &loss); err != nil {
 			return err
 		}
 		fmt.Fprintf(o.Err, "Dismissed the loss of %s: %s\n", loss.Object, loss.Message)

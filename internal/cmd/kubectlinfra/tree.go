@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -68,7 +69,7 @@ func (f *forest) add(ctx context.Context, t client.Target) error {
 	if err != nil {
 		return err
 	}
-	if d := client.AsDeployment(obj); d != nil {
+	if d := view.AsDeployment(obj); d != nil {
 		if err := f.findContracts(ctx, d); err != nil {
 			return err
 		}
@@ -78,7 +79,7 @@ func (f *forest) add(ctx context.Context, t client.Target) error {
 	served := map[string]*client.Deployment{}
 	selector := metav1.ListOptions{LabelSelector: v1alpha1.LabelCollection}
 	err = f.client.Each(ctx, t.Kind.Children, selector, func(o runtime.Object) {
-		if d := client.AsDeployment(o); metav1.IsControlledBy(d.Meta, object(obj)) {
+		if d := view.AsDeployment(o); metav1.IsControlledBy(d.Meta, object(obj)) {
 			served[d.Name] = d
 		}
 	})

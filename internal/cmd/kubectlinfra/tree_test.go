@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -87,7 +88,7 @@ func testTree(t *testing.T, p plugin) {
 	}
 	// A user who may not list ComputeContracts still sees the rest of the tree.
 	f := &forest{unserved: "ComputeContracts aren't shown"}
-	if n := f.deployment(client.AsDeployment(p.get(t, "tree"))); n.children[1].children[0].detail != "not shown" {
+	if n := f.deployment(view.AsDeployment(p.get(t, "tree"))); n.children[1].children[0].detail != "not shown" {
 		t.Errorf("without ComputeContracts: node = %+v, want the detail \"not shown\"", n.children[1].children[0])
 	}
 }
@@ -181,7 +182,7 @@ func TestForest(t *testing.T) {
 
 	f := &forest{now: now, byOwner: map[types.UID][]*v1alpha1.ComputeContract{"w": {held}}}
 	late := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "late", CreationTimestamp: created}}
-	f.trees = []*node{f.collection(client.Target{Kind: client.InfraCollections, Name: "theirs"}, collection, map[string]*client.Deployment{"web": client.AsDeployment(infra), "late": client.AsDeployment(late)})}
+	f.trees = []*node{f.collection(client.Target{Kind: client.InfraCollections, Name: "theirs"}, collection, map[string]*client.Deployment{"web": view.AsDeployment(infra), "late": view.AsDeployment(late)})}
 	var out strings.Builder
 	if err := f.print(&out); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -176,7 +177,7 @@ func (f *forest) data(c *v1alpha1.ComputeContract) *node {
 		return n
 	}
 	if len(data.Backups) > 0 {
-		n.detail = "last backup " + client.ShortID(data.Backups[0].ID) + ", " + agoCell(f.now, data.Backups[0].Time.Time)
+		n.detail = "last backup " + view.ShortID(data.Backups[0].ID) + ", " + agoCell(f.now, data.Backups[0].Time.Time)
 	}
 	if p := data.Progress; p != nil {
 		n.phase = string(p.Operation)

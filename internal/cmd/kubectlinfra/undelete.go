@@ -16,6 +16,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -94,7 +95,7 @@ func (f *factory) listKeptDisks(ctx context.Context, s Streams) error {
 	}
 	var deployments []*client.Deployment
 	for _, k := range []*client.Kind{client.Infras, client.EphemeralInfras} {
-		if err := c.Each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) { deployments = append(deployments, client.AsDeployment(o)) }); err != nil {
+		if err := c.Each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) { deployments = append(deployments, view.AsDeployment(o)) }); err != nil {
 			return err
 		}
 	}

@@ -81,7 +81,7 @@ func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
 		return err
 	}
 	s.keyNeverExported = c.KeyNeverExported(ctx)
-	w := problem.Read(ctx, c, c)
+	w := c.ReadWorkspace(ctx, c)
 	s.problems = problem.List(w, time.Now())
 	if i := slices.IndexFunc(w.Offers, func(o hosting.ComputeOffer) bool { return o.Name == name }); i >= 0 {
 		s.offer = &w.Offers[i]

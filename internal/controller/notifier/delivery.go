@@ -9,9 +9,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
 const minRetry, maxRetry = 15 * time.Second, 5 * time.Minute
@@ -56,7 +56,7 @@ func (d *delivery) record(ctx context.Context, err error, now time.Time, pause t
 
 // publish updates the condition. Another process with other receivers can share the workspace, so
 // an existing condition is changed or removed only once for each new result.
-func (d *delivery) publish(ctx context.Context, c *client.Client, repos []v1alpha1.AtprotoRepo, now time.Time) {
+func (d *delivery) publish(ctx context.Context, c typed.SocialwebV1alpha1Interface, repos []v1alpha1.AtprotoRepo, now time.Time) {
 	carrier := mainRepo(repos)
 	if carrier == nil {
 		return
@@ -73,16 +73,16 @@ func (d *delivery) publish(ctx context.Context, c *client.Client, repos []v1alph
 }
 
 // writeCondition reads the objects again, because the mirror can lack the previous write.
-func (d *delivery) writeCondition(ctx context.Context, c *client.Client, carrier string, now time.Time) error {
+func (d *delivery) writeCondition(ctx context.Context, c typed.SocialwebV1alpha1Interface, carrier string, now time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	repos, err := c.API.AtprotoRepos().List(ctx, metav1.ListOptions{})
+	repos, err := c.AtprotoRepos().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return err
 	}
 	for i := range repos.Items {
 		if repo := &repos.Items[i]; d.setCondition(repo, repo.Name == carrier, now) {
-			if _, err := c.API.AtprotoRepos().UpdateStatus(ctx, repo, metav1.UpdateOptions{FieldManager: fieldManager}); err != nil {
+			if _, err := c.AtprotoRepos().UpdateStatus(ctx, repo, metav1.UpdateOptions{FieldManager: fieldManager}); err != nil {
 				return err
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
@@ -20,7 +20,7 @@ import (
 // restart. A process with the other role can share the list, so each one touches only the kinds that it reads.
 
 func (n *Notifier) reads(kind string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(n.kinds)), func(k *client.Kind) bool { return k.Name == kind })
+	return slices.ContainsFunc(slices.Collect(maps.Keys(n.kinds)), func(k *view.Kind) bool { return k.Name == kind })
 }
 
 // resume takes over what an earlier process has stored.
@@ -50,11 +50,11 @@ func (n *Notifier) store(ctx context.Context, repos []v1alpha1.AtprotoRepo) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	repo, err := n.api.API.AtprotoRepos().Get(ctx, carrier.Name, metav1.GetOptions{})
+	repo, err := n.api.AtprotoRepos().Get(ctx, carrier.Name, metav1.GetOptions{})
 	if err == nil {
 		all := append(slices.DeleteFunc(repo.Status.Notified, func(p v1alpha1.NotifiedProblem) bool { return n.reads(p.Kind) }), own...)
 		repo.Status.Notified = all[:min(len(all), validation.MaxNotified)]
-		_, err = n.api.API.AtprotoRepos().UpdateStatus(ctx, repo, metav1.UpdateOptions{FieldManager: fieldManager})
+		_, err = n.api.AtprotoRepos().UpdateStatus(ctx, repo, metav1.UpdateOptions{FieldManager: fieldManager})
 	}
 	if err == nil || apierrors.IsForbidden(err) {
 		n.stored = own

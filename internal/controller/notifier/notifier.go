@@ -16,11 +16,12 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
 const (
@@ -48,8 +49,8 @@ type Config struct {
 // Notifier reports problems.
 type Notifier struct {
 	config       Config
-	api          *client.Client
-	kinds        map[*client.Kind]*framework.Informer
+	api          typed.SocialwebV1alpha1Interface
+	kinds        map[*view.Kind]*framework.Informer
 	awake        *awake.Tracker
 	schedule     schedule
 	notify, ping delivery
@@ -62,20 +63,20 @@ func New(c Config) (*Notifier, error) {
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
 	}
-	api, err := client.New(c.Server)
+	api, err := typed.NewForConfig(c.Server)
 	if err != nil {
 		return nil, err
 	}
 	if c.Informers, err = c.Informers.OrNew(c.Server, nil, false); err != nil {
 		return nil, err
 	}
-	kinds := map[*client.Kind]*framework.Informer{client.AtprotoRepos: c.Informers.AtprotoRepos()}
+	kinds := map[*view.Kind]*framework.Informer{view.AtprotoRepos: c.Informers.AtprotoRepos()}
 	if c.Renting {
-		kinds[client.Infras], kinds[client.EphemeralInfras] = c.Informers.Infras(), c.Informers.EphemeralInfras()
-		kinds[client.ComputeContracts] = c.Informers.ComputeContracts()
+		kinds[view.Infras], kinds[view.EphemeralInfras] = c.Informers.Infras(), c.Informers.EphemeralInfras()
+		kinds[view.ComputeContracts] = c.Informers.ComputeContracts()
 	}
 	if c.Hosting {
-		kinds[client.ComputeOffers], kinds[client.ManagedDeployments] = c.Informers.ComputeOffers(), c.Informers.ManagedDeployments()
+		kinds[view.ComputeOffers], kinds[view.ManagedDeployments] = c.Informers.ComputeOffers(), c.Informers.ManagedDeployments()
 	}
 	return &Notifier{
 		config: c, api: api, kinds: kinds, awake: awake.NewTracker(c.Clock), schedule: schedule{entries: map[string]*entry{}},
@@ -177,6 +178,6 @@ func (n *Notifier) canRead(ctx context.Context, w *problem.Workspace) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, err := n.api.API.AtprotoRepos().List(ctx, metav1.ListOptions{Limit: 1})
+	_, err := n.api.AtprotoRepos().List(ctx, metav1.ListOptions{Limit: 1})
 	return err == nil
 }

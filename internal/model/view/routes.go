@@ -1,10 +1,24 @@
-package client
+package view
 
 import (
 	"slices"
 
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
+
+// HasHost reports whether the deployment has a route for a host.
+func (d *Deployment) HasHost(host string) bool {
+	return slices.ContainsFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == host })
+}
+
+// HostRival returns a deployment that keeps the gateway from serving d's route for a host, or nil. Such
+// a deployment gained the host no later than d.
+func (d *Deployment) HostRival(host string, all []*Deployment) *Deployment {
+	return find.First(all, func(other *Deployment) bool {
+		return other.HasHost(host) && other.Target != d.Target && !other.Status.RoutedSince[host].After(d.Status.RoutedSince[host].Time)
+	})
+}
 
 // ObtainsCertificates reports whether the gateway of a workspace obtains its own certificates.
 func ObtainsCertificates(repos []v1alpha1.AtprotoRepo) bool {

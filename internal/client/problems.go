@@ -1,0 +1,106 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/problem"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// ReadWorkspace reads a workspace from the server's cache, so that an outage of a PDS hides nothing. The
+// second client is for the cluster that serves ComputeContracts.
+func (c *Client) ReadWorkspace(ctx context.Context, contracts *Client) *problem.Workspace {
+	w := problem.NewWorkspace()
+	for _, k := range slices.Concat([]*Kind{AtprotoRepos}, problem.RentingKinds, problem.HostingKinds) {
+		source := c
+		if k == ComputeContracts {
+			source = contracts
+		}
+		w.AddError(k, source.FailFast().Each(ctx, k, metav1.ListOptions{ResourceVersion: "0"}, w.Add))
+	}
+	return w
+}
+
+// FindSubject returns the subject that a user's reference names. Its field Object is empty.
+func FindSubject(w *problem.Workspace, r Reference) (problem.Subject, error) {
+	if err := w.Unread[r.Kind]; err != nil {
+		return problem.Subject{}, err
+	}
+	if r.Kind == ComputeContracts && w.Contracts[r.Name] != nil {
+		return w.SubjectOfContract(r.Name), nil
+	}
+	for _, d := range w.Deployments {
+		if d.Target != r.Target {
+			continue
+		}
+		if r.Contract != "" && d.Declared(r.Contract) == nil && !hasHistory(d, r.Contract) {
+			return problem.Subject{}, NoSuchContract(d, fmt.Sprintf("%q", r.Contract))
+		}
+		return problem.Subject{Kind: d.Kind.Name, Name: d.Name, Contract: r.Contract}, nil
+	}
+	if r.EitherKind {
+		r.Kind, r.EitherKind = EphemeralInfras, false
+		return FindSubject(w, r)
+	}
+	return problem.Subject{}, fmt.Errorf("%q was not found: to see the names of your guests, run kubectl infra list", r.Name)
+}
+
+// hasHistory reports whether the status still mentions a contract.
+func hasHistory(d *Deployment, contract string) bool {
+	return d.PhaseOf(contract) != "" || slices.ContainsFunc(d.Status.Losses, func(l v1alpha1.GuestLoss) bool { return l.Contract == contract })
+}
+
+// RefreshReports asks the subjects' guests for their reports, which the stored conditions repeat only for a guest
+// with checks or backups. It returns the guests that have not answered before ctx has ended, and keeps their conditions.
+func (c *Client) RefreshReports(ctx context.Context, w *problem.Workspace, subjects []problem.Subject, now time.Time) (silent []string) {
+	var reads sync.WaitGroup
+	var mu sync.Mutex // guards silent
+	for name, stored := range w.Contracts {
+		subject := w.SubjectOfContract(name)
+		if !compute.Held(stored) || compute.Unreachable(stored) || !slices.ContainsFunc(subjects, subject.Concerns) {
+			continue
+		}
+		cc := stored.DeepCopy()
+		w.Contracts[name] = cc
+		reads.Go(func() {
+			switch report, err := c.Report(ctx, cc); {
+			case err == nil:
+				compute.ApplyReport(cc, report, now)
+			case errors.Is(err, ErrGuestUnreachable):
+				mu.Lock()
+				defer mu.Unlock()
+				silent = append(silent, path.Join(subject.Name, subject.Contract))
+			}
+		})
+	}
+	reads.Wait()
+	return silent
+}
+
+// Dismiss stops a loss from being a problem. It updates both the server and the workspace.
+func (c *Client) Dismiss(ctx context.Context, w *problem.Workspace, p *problem.Problem) error {
+	i := slices.IndexFunc(w.Deployments, func(d *Deployment) bool { return d.Kind.Name == p.Kind && d.Name == p.Name })
+	d := w.Deployments[i]
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
+		"uid": d.Meta.UID, "annotations": map[string]string{v1alpha1.AnnotationDismissedLosses: p.Dismissal(d)},
+	}})
+	if err != nil {
+		return err
+	}
+	updated, err := c.Patch(ctx, d.Target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+	if err == nil {
+		w.Deployments[i] = view.AsDeployment(updated)
+	}
+	return err
+}

@@ -1,0 +1,88 @@
+package view
+
+import (
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"socialweb.computer/infra-apiserver/internal/util/find"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Guest contains what is known about the guest of one contract.
+type Guest struct {
+	Deployment *Deployment
+	Contract   string
+	// Spec, Progress and Placement are the contract's entries in spec.contracts, status.contracts and status.guests.
+	// Each is empty if its list lacks the contract.
+	Spec      v1alpha1.Contract
+	Progress  v1alpha1.ContractStatus
+	Placement v1alpha1.ContractGuest
+	// Current is nil if the contract has no ComputeContract, or if the user cannot read it.
+	Current *v1alpha1.ComputeContract
+	// Replacement is nil unless a replacement is in progress.
+	Replacement *v1alpha1.ComputeContract
+}
+
+// Guests returns one guest for each contract in the spec or the status. The map contains ComputeContracts by name.
+func (d *Deployment) Guests(contracts map[string]*v1alpha1.ComputeContract) []Guest {
+	names := d.ContractNames()
+	for i := range d.Status.Contracts {
+		if name := d.Status.Contracts[i].Name; !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	resolve := func(request v1alpha1.ContractRequest) *v1alpha1.ComputeContract {
+		if cc := contracts[request.ComputeContract]; cc != nil && cc.UID == request.UID {
+			return cc
+		}
+		return nil
+	}
+	guests := make([]Guest, len(names))
+	for i, name := range names {
+		isCurrent := func(r v1alpha1.ContractRequest) bool { return r.Contract == name }
+		isNext := func(r v1alpha1.ContractRequest) bool { return r.Contract == name && !r.Superseded }
+		guests[i] = Guest{
+			Deployment:  d,
+			Contract:    name,
+			Spec:        find.First(d.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == name }),
+			Progress:    find.First(d.Status.Contracts, func(c v1alpha1.ContractStatus) bool { return c.Name == name }),
+			Placement:   find.First(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == name }),
+			Current:     resolve(find.First(d.Status.Requests, isCurrent)),
+			Replacement: resolve(find.First(d.Status.Replacements, isNext)),
+		}
+	}
+	return guests
+}
+
+// Status returns the contract's entry in status.states. It anticipates a deletion, a hold or a
+// request that the controller has not seen yet.
+func (v *Guest) Status() v1alpha1.GuestStatus {
+	stored := v.Deployment.Status.StateOf(v.Contract)
+	if stored == nil {
+		return v.legacyStatus()
+	}
+	status := *stored
+	switch deleted := v.Deployment.Meta.DeletionTimestamp; {
+	case deleted != nil && status.State != v1alpha1.GuestEnding:
+		status.State, status.Reason, status.Message, status.Since = v1alpha1.GuestEnding, v1alpha1.ReasonDeleting, "the deployment is being deleted", *deleted
+	case deleted == nil && meta.IsStatusConditionTrue(v.Deployment.Status.Conditions, v1alpha1.ConditionOnHold):
+		status.State, status.Message = v1alpha1.GuestOnHold, v.Deployment.ConditionMessage(v1alpha1.ConditionOnHold)
+	case status.State == v1alpha1.GuestStaged && v.Spec.State == v1alpha1.ContractRequested:
+		status.State = v1alpha1.GuestRequesting
+	}
+	return status
+}
+
+// GuestExists reports whether a host has started the guest. A guest with data becomes Held only
+// after its restore.
+func GuestExists(cc *v1alpha1.ComputeContract) bool {
+	return cc.Status.Phase == v1alpha1.ComputeHeld || cc.Spec.Data != nil && cc.Status.Receipt != nil
+}
+
+// ShortIDLength is the number of digits with which messages and tables show a backup's ID. restic
+// shows the same number.
+const ShortIDLength = 8
+
+// ShortID abbreviates a backup's ID.
+func ShortID(id string) string { return id[:min(len(id), ShortIDLength)] }
