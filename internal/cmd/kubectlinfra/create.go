@@ -127,7 +127,10 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 		fmt.Fprintf(o.Err, "Warning: with --public, anyone can read the user data from %s; if it contains a secret, omit --public\n", o.userData)
 	}
 	lasting := &client.LastingOptions{GuestOptions: guest, Name: args[0], Ports: ports, Checks: checks, Public: o.public, TTL: o.ttl}
-	if err := cmp.Or(o.splitName(lasting), o.addAccess(lasting)); err != nil {
+	if err := o.splitName(lasting); err != nil {
+		return nil, err
+	}
+	if err := o.addAccess(lasting); err != nil {
 		return nil, err
 	}
 	return o.withData(cmd.Context(), f, lasting)

@@ -45,7 +45,10 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.accessGiven = cmd.Flags().Changed("public")
 			o.asLocalhostGiven = cmd.Flags().Changed("as-localhost")
-			if err := cmp.Or(o.parse(f, args), o.checkFlags()); err != nil {
+			if err := o.parse(f, args); err != nil {
+				return usage(cmd, "%v", err)
+			}
+			if err := o.checkFlags(); err != nil {
 				return usage(cmd, "%v", err)
 			}
 			if o.remove || o.port == 0 { // --host selects an existing route.

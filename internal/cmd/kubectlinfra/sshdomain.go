@@ -88,7 +88,13 @@ func (d sshDomain) install(userConfig string, source *guestSource, overwrite boo
 		if old, err := d.source(); err == nil && !overwrite && old.Deployments.Server != source.Deployments.Server {
 			return fmt.Errorf("the domain %s refers to %s: choose another domain with --domain, or pass --overwrite", d.name(), old.Deployments)
 		}
-		if err := errors.Join(d.ensureKey(), atomicfile.Write(d.sourceFile(), encoded, 0o600), atomicfile.Write(d.configFile(), []byte(config), 0o600)); err != nil {
+		if err := d.ensureKey(); err != nil {
+			return err
+		}
+		if err := atomicfile.Write(d.sourceFile(), encoded, 0o600); err != nil {
+			return err
+		}
+		if err := atomicfile.Write(d.configFile(), []byte(config), 0o600); err != nil {
 			return err
 		}
 		if err := addLine(userConfig, d.includeLine()); err != nil {

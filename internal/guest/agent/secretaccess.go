@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -30,7 +29,10 @@ func (s secretAccess) apply(name, path string) error {
 	if !found {
 		return nil
 	}
-	return errors.Join(os.Chown(path, int(f.UID), int(f.GID)), os.Chmod(path, f.Mode))
+	if err := os.Chown(path, int(f.UID), int(f.GID)); err != nil {
+		return err
+	}
+	return os.Chmod(path, f.Mode)
 }
 
 // current returns the owners and modes as they are now. A missing file keeps its entry.

@@ -52,7 +52,10 @@ func writeSecrets(secrets map[string][]byte, access secretAccess, beforeChange f
 			continue
 		}
 		staged[path] = filepath.Join(guest.SecretsDir, ".."+rand.Text()) // No key starts with two dots.
-		if err := errors.Join(os.WriteFile(staged[path], value, 0o400), access.apply(name, staged[path])); err != nil {
+		if err := os.WriteFile(staged[path], value, 0o400); err != nil {
+			return err
+		}
+		if err := access.apply(name, staged[path]); err != nil {
 			return err
 		}
 	}

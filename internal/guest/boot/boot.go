@@ -173,7 +173,10 @@ func changeRoot() error {
 	if err := unix.Mount(".", "/", "", unix.MS_MOVE, ""); err != nil {
 		return err
 	}
-	if err := errors.Join(unix.Chroot("."), os.Chdir("/")); err != nil {
+	if err := unix.Chroot("."); err != nil {
+		return err
+	}
+	if err := os.Chdir("/"); err != nil {
 		return err
 	}
 	return errors.Join(mount("tmpfs", "/run", "mode=755"), mount("devpts", "/dev/pts", "ptmxmode=0666,mode=0620"), mount("tmpfs", "/dev/shm", "mode=1777"))

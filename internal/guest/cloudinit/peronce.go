@@ -23,7 +23,10 @@ func RenewPerOnce() error {
 	}
 	scripts, _ := filepath.Glob(perOnceDir + "/*")
 	for _, script := range scripts {
-		if err := errors.Join(os.MkdirAll(perOnceDoneDir, 0o700), os.Rename(script, filepath.Join(perOnceDoneDir, filepath.Base(script)))); err != nil {
+		if err := os.MkdirAll(perOnceDoneDir, 0o700); err != nil {
+			return err
+		}
+		if err := os.Rename(script, filepath.Join(perOnceDoneDir, filepath.Base(script))); err != nil {
 			return err
 		}
 	}

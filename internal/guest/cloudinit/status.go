@@ -116,5 +116,8 @@ func RecordResult(failed bool) error {
 	}
 	// cloud-init's final stage did not run. Write its result file, or `cloud-init status --wait`
 	// would wait forever.
-	return errors.Join(atomicfile.Write(resultFile, []byte(`{"v1": {"errors": ["`+failureMessage+`"]}}`), 0o644), os.Symlink(resultFile, link))
+	if err := atomicfile.Write(resultFile, []byte(`{"v1": {"errors": ["`+failureMessage+`"]}}`), 0o644); err != nil {
+		return err
+	}
+	return os.Symlink(resultFile, link)
 }

@@ -236,5 +236,11 @@ func become(user *account.Account) error {
 	for i, group := range c.Groups {
 		groups[i] = int(group)
 	}
-	return errors.Join(syscall.Setgroups(groups), syscall.Setgid(int(c.Gid)), syscall.Setuid(int(c.Uid)))
+	if err := syscall.Setgroups(groups); err != nil {
+		return err
+	}
+	if err := syscall.Setgid(int(c.Gid)); err != nil {
+		return err
+	}
+	return syscall.Setuid(int(c.Uid))
 }

@@ -95,5 +95,8 @@ func writeDisk(path string, content image.Image, size int64) (err error) {
 	if err := convert.Convert(f, content, convert.Options{Workers: 2}); err != nil {
 		return err
 	}
-	return errors.Join(f.Truncate(size), f.Sync())
+	if err := f.Truncate(size); err != nil {
+		return err
+	}
+	return f.Sync()
 }

@@ -9,7 +9,6 @@ package prepare
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -64,7 +63,10 @@ func detach(lock *os.File) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.RemoveAll(guest.PrepareProgram), os.Symlink(program, guest.PrepareProgram)); err != nil {
+	if err := os.RemoveAll(guest.PrepareProgram); err != nil {
+		return err
+	}
+	if err := os.Symlink(program, guest.PrepareProgram); err != nil {
 		return err
 	}
 	cmd := &exec.Cmd{

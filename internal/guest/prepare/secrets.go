@@ -39,7 +39,13 @@ func exposeSecrets() (secrets map[string][]byte, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(json.Unmarshal(data, &secrets), os.RemoveAll(secretsDir), os.Mkdir(secretsDir, 0o700)); err != nil {
+	if err := json.Unmarshal(data, &secrets); err != nil {
+		return nil, err
+	}
+	if err := os.RemoveAll(secretsDir); err != nil {
+		return nil, err
+	}
+	if err := os.Mkdir(secretsDir, 0o700); err != nil {
 		return nil, err
 	}
 	for name, value := range secrets {

@@ -53,7 +53,10 @@ func validateQuery(q recovery.BackupRequest) error {
 
 // queryBackups answers a user's query about the backup storage.
 func (s *Server) queryBackups(ctx context.Context, _ string, q recovery.BackupRequest) (any, error) {
-	if err := cmp.Or(validateQuery(q), s.mayRestore(ctx, q.Secret)); err != nil {
+	if err := validateQuery(q); err != nil {
+		return nil, err
+	}
+	if err := s.mayRestore(ctx, q.Secret); err != nil {
 		return nil, err
 	}
 	answer, err := s.askRequester(ctx, q)
