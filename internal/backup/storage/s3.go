@@ -46,7 +46,7 @@ type S3Config struct {
 type s3 struct {
 	client         *minio.Core
 	bucket, prefix string
-	redactor       *strings.Replacer
+	keys           *regexp.Regexp
 }
 
 var (
@@ -78,7 +78,25 @@ func NewS3(c S3Config) (Backend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: the url has the invalid host %.100q", ErrInvalidLocation, u.Host)
 	}
-	return &s3{client: client, bucket: bucket, prefix: prefix, redactor: strings.NewReplacer(secret, "REDACTED", id, "REDACTED")}, nil
+	return &s3{client: client, bucket: bucket, prefix: prefix, keys: matchKeys(secret, id)}, nil
+}
+
+const redacted = "REDACTED"
+
+// shortKey matches a key that can be a part of an ordinary word.
+var shortKey = regexp.MustCompile(`^\w{1,7}$`)
+
+// matchKeys matches the keys in a message, and a short key only as a whole word.
+func matchKeys(keys ...string) *regexp.Regexp {
+	var patterns []string
+	for _, key := range keys {
+		pattern := regexp.QuoteMeta(key)
+		if shortKey.MatchString(key) {
+			pattern = `\b` + pattern + `\b`
+		}
+		patterns = append(patterns, pattern)
+	}
+	return regexp.MustCompile(strings.Join(patterns, "|"))
 }
 
 // parseS3URL never quotes the whole URL, because a user can have put keys into it.
@@ -123,11 +141,11 @@ func (s *s3) fail(ctx context.Context, err error) error {
 		if errors.As(err, &requestErr) {
 			err = requestErr.Err
 		}
-		return unavailable(fmt.Errorf("the request to %s failed: %.300q", s.client.EndpointURL().Host, s.redactor.Replace(err.Error())))
+		return unavailable(fmt.Errorf("the request to %s failed: %.300q", s.client.EndpointURL().Host, s.keys.ReplaceAllString(err.Error(), redacted)))
 	}
 	answer := fmt.Sprintf("%s answered with status %d", s.client.EndpointURL().Host, response.StatusCode)
 	if codePattern.MatchString(response.Code) {
-		answer += " (" + s.redactor.Replace(response.Code) + ")"
+		answer += " (" + s.keys.ReplaceAllString(response.Code, redacted) + ")"
 	}
 	switch {
 	case response.StatusCode == http.StatusInsufficientStorage:

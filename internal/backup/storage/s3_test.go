@@ -163,3 +163,9 @@ func TestS3VerifiesCertificate(t *testing.T) {
 	_, err = mustS3(t, c).List(t.Context(), "index")
 	require.NoError(t, err)
 }
+
+// Replacing parts of known words would reveal the key.
+func TestS3RedactsAShortKeyOnlyAsAWholeWord(t *testing.T) {
+	got := matchKeys("e", testSecret).ReplaceAllString("refused e, 3D"+testSecret+"s", redacted)
+	require.Equal(t, "refused REDACTED, 3DREDACTEDs", got)
+}
