@@ -5,10 +5,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// healthyStatus maps each condition type to its healthy status.
+// healthyStatus maps each condition type for which the fault table has no problem to its healthy status.
 var healthyStatus = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionReady:               metav1.ConditionTrue,
 	v1alpha1.ConditionRecordValid:         metav1.ConditionTrue,
@@ -18,18 +19,9 @@ var healthyStatus = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionWorkspaceBound:      metav1.ConditionTrue,
 	v1alpha1.ConditionSecretsAgreed:       metav1.ConditionTrue,
 	v1alpha1.ConditionBidderFound:         metav1.ConditionTrue,
-	v1alpha1.ConditionConfigured:          metav1.ConditionTrue,
-	v1alpha1.ConditionReceiptCurrent:      metav1.ConditionTrue,
-	v1alpha1.ConditionGuestReachable:      metav1.ConditionTrue,
-	v1alpha1.ConditionGuestBooted:         metav1.ConditionTrue,
-	v1alpha1.ConditionRoutesOpen:          metav1.ConditionTrue,
-	v1alpha1.ConditionRecordsWritable:     metav1.ConditionTrue,
 	v1alpha1.ConditionContractsSupported:  metav1.ConditionTrue,
-	v1alpha1.ConditionBackedUp:            metav1.ConditionTrue,
-	v1alpha1.ConditionRestored:            metav1.ConditionTrue,
 	v1alpha1.ConditionMoving:              metav1.ConditionTrue,
 	v1alpha1.ConditionRecordEnded:         metav1.ConditionFalse,
-	v1alpha1.ConditionDiskPressure:        metav1.ConditionFalse,
 	v1alpha1.ConditionOnHold:              metav1.ConditionFalse,
 	v1alpha1.ConditionEnding:              metav1.ConditionFalse,
 	v1alpha1.ConditionSyncConflict:        metav1.ConditionFalse,
@@ -42,16 +34,20 @@ var healthyStatus = map[string]metav1.ConditionStatus{
 func Problems(conditions []metav1.Condition) []metav1.Condition {
 	var found []metav1.Condition
 	for _, c := range conditions {
-		if healthy, known := healthyStatus[c.Type]; !known || c.Status == healthy {
-			continue
+		var failing bool
+		switch healthy, listed := healthyStatus[c.Type]; {
+		case c.Type == v1alpha1.ConditionBidderFound && meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionRecordsWritable):
+			// The contract is waiting for the requester's own repository, not for a bidder.
+		case c.Type == v1alpha1.ConditionBackedUp || c.Type == v1alpha1.ConditionRestored:
+			failing = compute.DataFailure(conditions, c.Type) != nil
+		case listed:
+			failing = c.Status != healthy
+		default:
+			failing = fault.CanBeProblem(c)
 		}
-		if c.Type == v1alpha1.ConditionBidderFound && meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionRecordsWritable) {
-			continue // The contract is waiting for the requester's own repository, not for a bidder.
+		if failing {
+			found = append(found, c)
 		}
-		if (c.Type == v1alpha1.ConditionBackedUp || c.Type == v1alpha1.ConditionRestored) && compute.DataFailure(conditions, c.Type) == nil {
-			continue // A backup, a restore or a move is in progress.
-		}
-		found = append(found, c)
 	}
 	return found
 }

@@ -51,7 +51,7 @@ type Problem struct {
 	Severity   Severity
 	// Command has the arguments of `kubectl infra`, in which NAME stands for the object. It is optional.
 	Remedy, Command string
-	// Replaces is true if only a new guest ends the problem. The commands that get one then follow Command.
+	// Replaces is true if only a new guest ends the problem. The remedy then also says how to get one.
 	Replaces bool
 	// WithoutData replaces the remedy for a guest that has no data paths, with `ssh NAME` as its command.
 	WithoutData string
@@ -151,6 +151,11 @@ func Judge(conditions []metav1.Condition, stopRequested bool) (v Verdict) {
 		}
 	}
 	return v
+}
+
+// CanBeProblem reports whether a condition is a problem, or becomes one if it lasts.
+func CanBeProblem(c metav1.Condition) bool {
+	return slices.ContainsFunc(Rules, func(r Rule) bool { return r.Group != "" && r.Find([]metav1.Condition{c}) != nil })
 }
 
 // CauseOf returns the condition and the status that cause a state, or nil.
