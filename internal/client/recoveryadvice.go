@@ -17,13 +17,16 @@ const AnnotationBackupsOnSameDisk = "hosting.socialweb.computer/backups-on-same-
 const ExportKeyAdvice = "only this installation has its recovery key, without which nobody can read the backups. " +
 	"Save it in a password manager: kubectl infra recovery-key export"
 
-// KeyNeverExported returns false if the user may not export the key.
-func (c *Client) KeyNeverExported(ctx context.Context) bool {
-	response, _ := c.Recovery().Keys(ctx, recovery.KeyRequest{Check: true})
-	return response.NeverExported
+// KeyNeverExported returns false if the user may not export the key, or if the server is too old to know.
+func (c *Client) KeyNeverExported(ctx context.Context) (bool, error) {
+	response, err := c.Recovery().Keys(ctx, recovery.KeyRequest{Check: true})
+	if IsOutage(err) {
+		return false, err
+	}
+	return response.NeverExported, nil
 }
 
-// RecoveryWarnings says why a guest's backups would not survive the loss of a machine. It ignores errors.
+// RecoveryWarnings says why a guest's backups would not survive the loss of a machine.
 func (c *Client) RecoveryWarnings(ctx context.Context, g DeclaredGuest, contracts *Client) (warnings []string) {
 	if !g.Deployment.HasData(g.Contract) || g.BackupRepository().Secret.Name != "" {
 		return nil
@@ -32,7 +35,9 @@ func (c *Client) RecoveryWarnings(ctx context.Context, g DeclaredGuest, contract
 		warnings = append(warnings, "the backups are on the same disk as the guest, so they would be lost together. "+
 			"Store them elsewhere: sudo infra-apiserver standalone setup --backups URL")
 	}
-	if contracts.KeyNeverExported(ctx) {
+	if never, err := contracts.KeyNeverExported(ctx); err != nil {
+		warnings = append(warnings, "the server cannot tell whether you have saved the recovery key. If not, run: kubectl infra recovery-key export")
+	} else if never {
 		warnings = append(warnings, ExportKeyAdvice)
 	}
 	return warnings

@@ -78,8 +78,8 @@ func sizeMeter(label string, used, total float64) Meter {
 	return Meter{Label: label, Percent: percent(used, total), Text: units.FormatSize(int64(max(used, 0))) + " of " + units.FormatSize(int64(total))}
 }
 
-// since returns the usage between an earlier sample and this one.
-func (s sample) since(earlier sample) Usage {
+// since returns the usage between an earlier sample and this one, for a guest with the given isolation.
+func (s sample) since(earlier sample, isolation string) Usage {
 	cpu := Meter{Label: "CPU", Text: "unknown"}
 	before, _ := earlier.cpu()
 	seconds, cores := s.cpu()
@@ -88,9 +88,13 @@ func (s sample) since(earlier sample) Usage {
 		cpu.Text = fmt.Sprintf("%d%% of %.4g CPU", cpu.Percent, cores)
 	}
 	used, total := s.memory()
+	memory := sizeMeter("Memory", used, total)
+	if sharesKernel := isolation == "container" || isolation == "process"; sharesKernel && s.sum("memory", 0) == 0 {
+		cpu.Text, memory.Text = cpu.Text+" on the host", memory.Text+" on the host"
+	}
 	return Usage{
 		System: text(printable.Truncate(strings.Trim(strings.Join(s["system"], " "), `"'`), 80)),
-		Meters: []Meter{cpu, sizeMeter("Memory", used, total), sizeMeter("Disk", 1024*s.sum("disk", 2), 1024*s.sum("disk", 1))},
+		Meters: []Meter{cpu, memory, sizeMeter("Disk", 1024*s.sum("disk", 2), 1024*s.sum("disk", 1))},
 	}
 }
 
@@ -140,7 +144,7 @@ func (s *Server) usage(ctx context.Context, r *http.Request, page *socket) error
 		}
 		earlier := latest
 		if latest, err = takeSample(ctx, conn); err == nil {
-			err = page.send(latest.since(earlier))
+			err = page.send(latest.since(earlier, g.Platform.Isolation))
 		}
 	}
 	return ended("the guest has stopped answering")

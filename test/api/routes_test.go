@@ -123,7 +123,10 @@ func TestRouteWarnings(t *testing.T) {
 
 	link := `8080,"links":[{"name":"alice","sha256":"` + v1alpha1.HashRouteToken("token") + `"}]`
 	for _, path := range []string{infras + "/shop", groupPath + "/ephemeralinfras/shop"} {
+		s.must(t, patchOf(path, `{"spec":{`+shopRoute+`}}`))
 		require.Empty(t, warnings(dryRun(patchOf(path, `{"spec":{"routes":null}}`))))
+		s.must(t, patchOf(path, `{"spec":{`+strings.Replace(shopRoute, "8080", `8080,"access":"Public"`, 1)+`}}`))
+		require.Contains(t, warnings(patchOf(path, `{"spec":{"routes":null}}`)), "shop.example.net is removed")
 		s.must(t, patchOf(path, `{"spec":{`+strings.Replace(shopRoute, "8080", link, 1)+`}}`))
 		require.Contains(t, warnings(patchOf(path, `{"spec":{"routes":null}}`)), "its links no longer work")
 	}

@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -97,6 +98,7 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) err
 		if answer.Manifest == nil {
 			return cmp.Or(err, fmt.Errorf("no backup of %s has a manifest: take a new backup, or use kubectl infra create NAME --data PATH --from %[1]s@latest", r))
 		}
+		o.warnOfSecrets(answer.Manifest)
 		return o.encode(answer.Manifest, cmp.Or(o.output, "yaml"))
 	}
 	list, err := contracts.StoredBackups(ctx, r)
@@ -113,6 +115,19 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) err
 		fmt.Fprintf(o.Err, "No backups found. To take one, run: kubectl infra backup %s\n", strings.Join(args, " "))
 	}
 	return o.printTable(list)
+}
+
+// warnOfSecrets names the Secrets without which a manifest gets no guest.
+func (o *backupsOptions) warnOfSecrets(infra *v1alpha1.Infra) {
+	const missing = "Warning: the manifest does not contain the Secret %s: if it is lost, %s.\n"
+	for _, bound := range infra.Spec.Secrets {
+		fmt.Fprintf(o.Err, missing, printable.Line(bound.SecretRef.Name), "use kubectl infra recover, which restores it too")
+	}
+	for _, location := range infra.Spec.Backups {
+		if location.SecretRef.Name != "" {
+			fmt.Fprintf(o.Err, missing, printable.Line(location.SecretRef.Name), "create it again")
+		}
+	}
 }
 
 // secretRef parses [NAMESPACE/]NAME.

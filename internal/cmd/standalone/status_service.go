@@ -80,7 +80,9 @@ func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
 	if s.repo, err = c.API.AtprotoRepos().Get(ctx, installation.RepoName, metav1.GetOptions{}); err != nil {
 		return err
 	}
-	s.keyNeverExported = c.KeyNeverExported(ctx)
+	if s.keyNeverExported, err = c.KeyNeverExported(ctx); err != nil {
+		return err
+	}
 	w := c.ReadWorkspace(ctx, c)
 	s.problems = problem.List(w, time.Now())
 	if i := slices.IndexFunc(w.Offers, func(o hosting.ComputeOffer) bool { return o.Name == name }); i >= 0 {

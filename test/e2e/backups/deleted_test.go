@@ -112,6 +112,7 @@ func TestUndeleteApprovesNoEdit(t *testing.T) {
 	w.Await("infra/web", ".metadata.name", "")
 
 	require.Contains(t, w.Run(t, "infra", "backups", "web", "--manifest"), "recipient: unapproved")
+	require.Contains(t, w.Do(t, "", "infra", "backups", "web", "--manifest").Err, "does not contain the Secret backups")
 	require.Equal(t, "web/front\n", w.Run(t, "infra", "backups", "--secret", "backups", "-o", "name"))
 	w.Run(t, "infra", "undelete", "web")
 	w.Await("infra/web", agreed, "False")

@@ -188,7 +188,7 @@ func droppedPaths(c, was *socialweb.Contract) []string {
 	return slices.DeleteFunc(slices.Clone(was.Data.Paths), (*v1alpha1.ContractData)(c.Data).Covers)
 }
 
-// InfraUpdateWarnings returns [InfraWarnings]. It adds a warning if the update removes a route with links,
+// InfraUpdateWarnings returns [InfraWarnings]. It adds a warning if the update removes a usable route,
 // if it drops a directory from the backups, or if it changes data.from although the contract's guest will not be replaced.
 func InfraUpdateWarnings(infra, old *socialweb.Infra) []string {
 	warnings := append(InfraWarnings(&infra.Spec), removedRouteWarnings(&infra.Spec, &old.Spec)...)

@@ -104,12 +104,17 @@ func routeWarnings(spec *socialweb.InfraSpec) (warnings []string) {
 	return warnings
 }
 
-// removedRouteWarnings warns about links that an update removes with their route. A token cannot be shown again.
+// removedRouteWarnings warns if an update removes a route that anyone could use. A link's token cannot be shown again.
 func removedRouteWarnings(spec, old *socialweb.InfraSpec) (warnings []string) {
 	for _, was := range old.Routes {
-		if len(was.Links) > 0 && !slices.ContainsFunc(spec.Routes, func(r socialweb.Route) bool { return r.Host == was.Host }) {
+		switch {
+		case slices.ContainsFunc(spec.Routes, func(r socialweb.Route) bool { return r.Host == was.Host }):
+		case len(was.Links) > 0:
 			warnings = append(warnings, fmt.Sprintf("spec.routes: the route for %s is removed, so its links no longer work: "+
 				"to serve the name again, run `kubectl infra expose`, and share new links", was.Host))
+		case was.Access == socialweb.RoutePublic:
+			warnings = append(warnings, fmt.Sprintf("spec.routes: the public route for %s is removed: "+
+				"to serve the name again, run `kubectl infra expose` for port %d", was.Host, was.Port))
 		}
 	}
 	return warnings
