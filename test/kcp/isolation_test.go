@@ -1,6 +1,7 @@
 package kcp
 
 import (
+	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -265,7 +266,8 @@ func (s *side) forgedTokens(t *testing.T) {
 func TestOtherWorkspacesAreInvisible(t *testing.T) {
 	parallel(t)
 	e := start(t)
-	both := e.sides(t, "told-one", "told-two")
+	run := strings.ToLower(rand.Text()[:8]) // The server outlives each run of the test.
+	both := e.sides(t, "told-one-"+run, "told-two-"+run)
 	s, other := both[0], both[1]
 	other.create(t, "theirs", other.word)
 	s.create(t, "mine", s.word)
