@@ -42,7 +42,7 @@ func (h *hub) newProblems(now time.Time) (shown []Problem) {
 		if len(shown) == maxProblems {
 			return append(shown, callout("more", "There are more problems", "This command lists all of them.", h.command("status")))
 		}
-		entry := callout(p.Key(), p.Title(), p.Message, p.CommandLine(h.Program, h.Flags))
+		entry := callout(p.Key(), p.Title(), p.Message, strings.Join(p.CommandLines(h.Program, h.Flags), " && "))
 		entry.Critical, entry.Remedy = p.Severity == problem.Critical, p.Remedy+"."
 		if !p.Deadline.IsZero() {
 			entry.Remedy = "The deadline is " + timeText(p.Deadline) + ". " + entry.Remedy

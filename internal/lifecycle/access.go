@@ -16,10 +16,8 @@ func (d *Deployment) ContractOf(cc *v1alpha1.ComputeContract) *v1alpha1.Contract
 	return d.contract(cc.Labels[v1alpha1.LabelContract])
 }
 
-// connectionsWithheld reports whether an edit of the record has changed who would use a contract's connections.
 func (d *Deployment) connectionsWithheld(contract string) bool {
-	c, spec := d.contract(contract), &d.Spec.InfraSpec
-	return c != nil && compute.HasConnections(spec, contract) && compute.Approval(spec, contract).Recipient != c.Recipient()
+	return compute.ConnectionsWithheld(&d.Spec.InfraSpec, d.contract(contract))
 }
 
 // connects reports whether a contract has connections, and is approved for them.

@@ -26,10 +26,8 @@ func (d *Deployment) lacksBackups(contract string) bool {
 	return c != nil && c.Data != nil && d.Spec.BackupOf(contract) == nil
 }
 
-// backupsWithheld reports whether a contract's backups were approved for a different recipient.
 func (d *Deployment) backupsWithheld(contract string) bool {
-	c, entry := d.contract(contract), d.Spec.BackupOf(contract)
-	return c != nil && entry != nil && entry.Recipient != c.BackupRecipient()
+	return compute.BackupsWithheld(&d.Spec.InfraSpec, d.contract(contract))
 }
 
 // agreedData returns a contract's data if a user has approved it through the API, and nil otherwise.

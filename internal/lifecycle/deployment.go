@@ -3,6 +3,7 @@ package lifecycle
 import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -115,16 +116,6 @@ func (d *Deployment) withheldMessage(contract string) string {
 	return ""
 }
 
-// secretWithheld reports whether a contract's Secret must not be sent to the guest. A user approves
-// each Secret for one recipient. If a later edit of the record gives the contract a different recipient,
-// the Secret is withheld. Earlier versions of this software stored no recipient, so a Secret
-// without a recipient is never withheld.
 func (d *Deployment) secretWithheld(contract string) bool {
-	c := d.contract(contract)
-	for i := range d.Spec.Secrets {
-		if e := &d.Spec.Secrets[i]; e.Contract == contract && e.Recipient != "" {
-			return c != nil && e.Recipient != c.Recipient()
-		}
-	}
-	return false
+	return compute.SecretWithheld(&d.Spec.InfraSpec, d.contract(contract))
 }

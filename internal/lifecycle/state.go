@@ -52,11 +52,14 @@ func (o *Observed) reportStates(out *Decision) {
 		g.Contract, g.Doubt, g.Since = r.name, r.doubt, now
 		g.Reason, g.Message = truncate(g.Reason, maxWord), truncate(g.Message, limit)
 		was := cmp.Or(o.Deployment.Status.StateOf(r.name), &v1alpha1.GuestStatus{})
-		if was.State == g.State {
-			g.Since = was.Since
-		}
 		if o.waitsForHost(r) {
 			g.WaitingSince = cmp.Or(was.WaitingSince, &now)
+			if g.State == v1alpha1.GuestMoving && now.Sub(g.WaitingSince.Time) >= fault.Patience {
+				g.State = v1alpha1.GuestMoveBlocked
+			}
+		}
+		if was.State == g.State {
+			g.Since = was.Since
 		}
 		if !terminal(r.phase()) {
 			g.EndsAt, g.Price = endOf(r.current, out.Status.ExpiresAt), truncate(compute.Price(r.current), maxWord)

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -61,6 +62,8 @@ func TestMoveWaitsForTheChecks(t *testing.T) {
 	w.now = w.now.Add(24 * time.Hour)
 	w.expect("guests: Fenced, Active; move: Starting")
 	require.EqualValues(t, 4, w.expectState(v1alpha1.GuestMoving, v1alpha1.ReasonStarting).Move.Step)
+	w.reportChecks(next, metav1.ConditionFalse)
+	w.expectState(v1alpha1.GuestMoveBlocked, v1alpha1.ReasonStarting)
 	w.reportChecks(next, metav1.ConditionTrue)
 	w.expect("guests: released Fenced, Active; move: ReleasingOldGuest")
 	w.expectState(v1alpha1.GuestRunning, "")
@@ -165,4 +168,14 @@ func TestGuestIsStartingUntilItIsPrepared(t *testing.T) {
 	data.Prepared = true
 	w.guests[0].Status.Data = &data
 	w.expectState(v1alpha1.GuestRestoring, v1alpha1.ReasonRestoring)
+}
+
+func TestAMoveThatWaitsTooLongForAHostIsBlocked(t *testing.T) {
+	w := servingWorld(t)
+	w.edit("larger")
+	w.expectState(v1alpha1.GuestMoving, v1alpha1.ReasonWaitingForHost)
+	w.now = w.now.Add(fault.Patience)
+	w.expectState(v1alpha1.GuestMoveBlocked, v1alpha1.ReasonWaitingForHost)
+	w.place(w.guests[1], hostB)
+	w.expectState(v1alpha1.GuestMoving, v1alpha1.ReasonCopyingData)
 }

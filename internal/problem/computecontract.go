@@ -109,6 +109,11 @@ func (s Subject) notice(cc *v1alpha1.ComputeContract) *Problem {
 // ofUnowned returns the problems of a ComputeContract that belongs to no deployment.
 func (s Subject) ofUnowned(cc *v1alpha1.ComputeContract, now time.Time) []Problem {
 	problems := slices.Concat(s.ofContract(cc, now), found(s.notice(cc)), s.reported(cc, now))
+	for i := range problems {
+		if problems[i].replaces {
+			problems[i].Remedy += recreateRemedy
+		}
+	}
 	late := !compute.Placed(cc) && !cc.Status.Phase.Finished() && now.Sub(cc.CreationTimestamp.Time) >= patience
 	if (late || cc.Status.Phase == v1alpha1.ComputeFailed) && !compute.ReleaseRequested(cc) {
 		problems = append(problems, Problem{

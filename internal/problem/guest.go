@@ -17,6 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+const recreateRemedy = ". Then delete the guest, and create it again"
+
 // guest is one contract of a deployment.
 type guest struct {
 	Subject
@@ -39,7 +41,7 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 		shadowed := d.Kind != view.Infras && infras[d.Name]
 		whole := Subject{Object: d.Arg(), Kind: d.Kind.Name, Name: d.Name}
 		losses := w.ofLosses(d, shadowed, now)
-		problems = append(problems, found(whole.firstMatch(deploymentRules, d.Status.Conditions, now), w.ofRoutes(d, whole))...)
+		problems = append(problems, found(whole.ofDeployment(d, shadowed, now), w.ofRoutes(d, whole))...)
 		problems = slices.Concat(problems, losses, ofShrunkenData(d, now), w.ofCertificates(d, whole, now))
 		for _, v := range d.Guests(w.Contracts) {
 			subject := Subject{d.GuestName(v.Contract, shadowed), d.Kind.Name, d.Name, v.Contract}
@@ -57,6 +59,25 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 	return problems
 }
 
+// ofDeployment returns the problem of a deployment's own conditions, or nil.
+func (s Subject) ofDeployment(d *view.Deployment, shadowed bool, now time.Time) *Problem {
+	p := s.firstMatch(deploymentRules, d.Status.Conditions, now)
+	if p == nil || p.Reason != v1alpha1.ReasonRecordChanged {
+		return p
+	}
+	var commands [][]string // Each contract requires its own approval.
+	for i := range d.Spec.Contracts {
+		c := &d.Spec.Contracts[i]
+		if compute.SecretWithheld(d.Spec, c) || compute.BackupsWithheld(d.Spec, c) || compute.ConnectionsWithheld(d.Spec, c) {
+			commands = append(commands, []string{"agree", d.GuestName(c.Name, shadowed)})
+		}
+	}
+	if len(commands) > 0 {
+		p.Command, p.Then = commands[0], commands[1:]
+	}
+	return p
+}
+
 // isLostBy reports whether a loss describes the contract's current guest. It then says all there is to say.
 func (g *guest) isLostBy(loss Problem) bool {
 	return g.current != nil && g.current.Status.Attempt != nil && recovery.KeyOf(g.current.Status.Attempt) == loss.LostAward
@@ -72,10 +93,32 @@ func (g *guest) problems() []Problem {
 	if change := cmp.Or(g.announcedEnd(), g.stuckReplacement()); change != nil {
 		problems = append(problems, *change)
 	}
-	if len(problems) > 0 {
-		return problems
+	if len(problems) == 0 {
+		problems = found(cmp.Or(g.faultOfState(), g.missingGuest(), g.slowOperation()))
 	}
-	return found(cmp.Or(g.faultOfState(), g.missingGuest(), g.slowOperation()))
+	for i := range problems {
+		if problems[i].replaces {
+			g.addReplacement(&problems[i])
+		}
+	}
+	return problems
+}
+
+// addReplacement completes the remedy for a failed script. It prints the commands that end the guest only after
+// the script has changed, so that nobody pastes them before reading the log.
+func (g *guest) addReplacement(p *Problem) {
+	switch c, cc := g.deployment.Declared(g.Contract), g.current; {
+	case c == nil:
+	case g.deployment.Kind != view.Infras:
+		p.Remedy += recreateRemedy
+	case c.Replace == v1alpha1.ReplaceOnChange:
+		p.Remedy += ". The edit gets a new guest. To try again without an edit, stage and request the contract"
+	case cc != nil && (c.UserData != cc.Spec.UserData || c.Data.Script() != cc.Spec.Prepare):
+		p.Remedy = "Your correction applies only to a new guest. End this guest, and request a new one"
+		p.Command, p.Then = g.command("stage NAME"), [][]string{g.command("request NAME")}
+	default:
+		p.Remedy += ". Then stage and request the contract, which replaces this guest"
+	}
 }
 
 // problem returns a problem that the guest's state describes.

@@ -185,3 +185,16 @@ func TestAFullDiskIsCriticalAndAKillOrCrashIsAWarningForADay(t *testing.T) {
 	require.Equal(t, []string{disk, memory}, summary(23*time.Hour))
 	require.Equal(t, []string{disk}, summary(24*time.Hour))
 }
+
+func TestAFailedScriptEndsItsGuestOnlyAfterItIsCorrected(t *testing.T) {
+	w, infra, cc := runningGuest()
+	cc.Status.Conditions = []metav1.Condition{
+		{Type: v1alpha1.ConditionConfigured, Status: isFalse, Reason: v1alpha1.ReasonUserDataFailed},
+	}
+	commands := func() []string { return new(only(t, w, now)).CommandLines("infra", "") }
+	require.Equal(t, []string{"infra logs db"}, commands())
+	infra.Spec.Contracts[0].UserData = "corrected"
+	require.Equal(t, []string{"infra stage db", "infra request db"}, commands())
+	infra.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
+	require.Equal(t, []string{"infra logs db"}, commands(), "the controller replaces the guest")
+}

@@ -63,6 +63,9 @@ type Problem struct {
 	LostAward string `json:"lostAward,omitempty"`
 	// FullBackup is the ID of the last backup with the data, if nearly all of that data is gone.
 	FullBackup string `json:"fullBackup,omitempty"`
+
+	// replaces is true if only a new guest ends the problem.
+	replaces bool
 }
 
 // Subject is the object that has a problem.

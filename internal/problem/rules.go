@@ -9,7 +9,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/health"
-	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -106,27 +105,13 @@ func (s Subject) firstMatch(rules []rule, conditions []metav1.Condition, now tim
 	for _, r := range rules {
 		when := fault.When{Condition: r.condition, Status: r.status, Reason: r.reason, Except: r.harmless}
 		if c := when.Find(conditions); c != nil && r.appliesAt(now.Sub(c.LastTransitionTime.Time)) {
-			p := &Problem{
+			return &Problem{
 				Subject: s, Reason: c.Reason, Severity: r.severity, Message: c.Message, Since: c.LastTransitionTime.Time,
-				Remedy: r.remedy, Command: s.command(r.command),
+				Remedy: r.remedy, Command: s.command(r.command), replaces: r.replaces,
 			}
-			if r.replaces {
-				p.addReplacement()
-			}
-			return p
 		}
 	}
 	return nil
-}
-
-// addReplacement adds the steps that replace the guest of a problem.
-func (p *Problem) addReplacement() {
-	if p.Kind != view.Infras.Name {
-		p.Remedy += ". Then delete the guest, and create it again"
-		return
-	}
-	p.Remedy += ". With replace: OnChange, the edit gets a new guest. Otherwise, stage and request the contract, which ends this guest"
-	p.Then = [][]string{p.command("stage NAME"), p.command("request NAME")}
 }
 
 // appliesAt reports whether a condition of the given age is a problem.

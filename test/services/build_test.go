@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -110,6 +111,20 @@ func TestBuild(t *testing.T) {
 	expect("2", second)
 	p.deploy(t, p.name, "--rollback")
 	expect("1", first)
+	p.obeyAFullDisk(t)
+	expect("1", first)
+	require.Contains(t, p.Do(t, "", "infra", "deploy", p.name, "--pull", "--dry-run").Err, "the built images keep their base images")
+}
+
+// obeyAFullDisk fills the guest's disk, and runs the command of the problem.
+func (p *project) obeyAFullDisk(t testing.TB) {
+	p.ssh(t, "fallocate -l $(($(df -B1 --output=avail / | tail -n 1) - 1048576)) /large; cat /dev/zero >/rest; true")
+	status := func() string { return p.Do(t, "", "infra", "status", p.name).Out }
+	command := regexp.MustCompile(`kubectl (infra resize .* --storage) SIZE`).FindStringSubmatch(status())
+	require.NotNil(t, command)
+	p.Run(t, append(strings.Fields(command[1]), "6Gi")...)
+	p.awaitGuest(t)
+	require.NotContains(t, status(), "DiskFull")
 }
 
 // BenchmarkBuild deploys an edit of one line in a context of 10,000 files.

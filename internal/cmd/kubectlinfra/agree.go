@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -21,7 +22,7 @@ func newAgree(f *factory, s Streams) *cobra.Command {
 		Use:   "agree (NAME | TYPE/NAME) [CONTRACT]",
 		Short: "Approve a contract's SSH keys, and the recipients of its Secret, backups and connections",
 		Long: "Approve a contract's SSH keys and data, and the recipients of its Secret, backups and connections, after they changed in the record. " +
-			"The approval includes the running guest, even an adopted one. Without --yes, the command only shows what you would approve. " +
+			"The approval includes the running guest, even an adopted one. Without --yes, the command shows what you would approve, and asks at a terminal. " +
 			"You need read access to the Secrets, and for everything else the permission to log in to guests.",
 		Example: "  kubectl infra agree web front\n  kubectl infra agree web front --yes",
 		Args:    cobra.RangeArgs(1, 2),
@@ -50,7 +51,14 @@ func agree(ctx context.Context, f *factory, args []string, yes bool, s Streams) 
 	if err := showAgreement(s, a); err != nil {
 		return err
 	}
-	if !yes {
+	switch {
+	case yes:
+	case prompt.IsTerminal(s.In):
+		fmt.Fprint(s.Err, "\nThis approves all of the above. ")
+		if err := s.askToContinue(ctx, "nothing was approved"); err != nil {
+			return err
+		}
+	default:
 		fmt.Fprintln(s.Err, "\nNothing was approved. To approve this, repeat the command with --yes.")
 		return nil
 	}

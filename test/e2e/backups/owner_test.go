@@ -29,6 +29,7 @@ type owner struct {
 	fromService, inbox *testreceiver.Receiver
 	clock              testreceiver.Clock
 	stopNotifier       func()
+	firstHost          *host
 }
 
 func newOwner(t *testing.T) *owner {

@@ -3,13 +3,18 @@
 package backups
 
 import (
+	"fmt"
+	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/problem"
+	"socialweb.computer/infra-apiserver/internal/testutil/testmachine"
+	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -27,6 +32,15 @@ func (o *owner) obey(reason string, correct func()) {
 	o.awaitStatus(0, "")
 }
 
+// correctScript follows both steps of the remedy for a script that has failed.
+func (o *owner) correctScript(reason, field string) {
+	o.Shell(o.awaitStatus(1, reason)[0].CommandLine("kubectl infra", ""))
+	o.edit("web", "contracts/0/"+field, strconv.Quote(startNotes))
+	o.awaitStatus(1, `"stage"`)
+	o.obey(reason, nil)
+	o.awaitGuest("web", guest{})
+}
+
 // startNotesGuest returns a guest with a backup.
 func (o *owner) startNotesGuest() guest {
 	o.createNotes("web", "", "")
@@ -42,7 +56,16 @@ func (o *owner) shrink() {
 		kubectl infra ssh web -- rm /srv/notes/large && kubectl infra backup web`)
 }
 
-// Each case causes a problem, and does what that problem says. The other tests of the owner cover losses, notices and orphans.
+// endByPowerOff ends a guest that has written a file, and whose contract is still requested.
+func (o *owner) endByPowerOff(t *testing.T, keepSeconds int) {
+	o.RunIn(t, fmt.Sprintf(`{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": "web"},
+		"spec": {"contracts": [{"name": "front", "state": "Requested", "keepSeconds": %d}]}}`, keepSeconds), "apply", "-f", "-")
+	o.Await("infra/web", ".status.phase", "Deployed")
+	o.Shell("kubectl infra ssh web -- 'touch /root/file; poweroff' || true")
+}
+
+// Each case causes a problem, and does what that problem says. The other tests of the owner cover losses, notices
+// and orphans. test/e2e/recovery covers resume and takeover, and test/services covers resize.
 func TestTheCommandsOfAProblemEndIt(t *testing.T) {
 	t.Parallel()
 	const failing = `"#!/bin/sh\nexit 1"`
@@ -52,14 +75,40 @@ func TestTheCommandsOfAProblemEndIt(t *testing.T) {
 			o.obey(v1alpha1.ReasonPoweredOff, nil)
 		},
 		"UserDataFailed": func(t *testing.T, o *owner) {
-			o.RunIn(t, strings.Replace(o.manifest("web", "#!/bin/sh\nexit 1", "/srv", "", ""), `"replace": "OnChange",`, "", 1), "apply", "-f", "-")
-			o.obey(v1alpha1.ReasonUserDataFailed, func() { o.edit("web", "contracts/0/userData", `"#!/bin/sh"`) })
-			o.awaitGuest("web", guest{})
+			o.RunIn(t, strings.Replace(o.manifest("web", startNotes+"exit 1", "/srv/notes", "", ""), `"replace": "OnChange",`, "", 1), "apply", "-f", "-")
+			o.correctScript(v1alpha1.ReasonUserDataFailed, "userData")
 		},
 		"PrepareFailed": func(t *testing.T, o *owner) {
 			o.RunIn(t, strings.Replace(o.manifest("web", startNotes, "/srv/notes", `"prepare": `+failing+",", ""), `"replace": "OnChange",`, "", 1), "apply", "-f", "-")
-			o.obey(v1alpha1.ReasonPrepareFailed, func() { o.edit("web", "contracts/0/data/prepare", `"#!/bin/sh"`) })
-			o.awaitGuest("web", guest{})
+			o.correctScript(v1alpha1.ReasonPrepareFailed, "data/prepare")
+		},
+		"GuestUnreachable": func(t *testing.T, o *owner) {
+			o.Shell("kubectl infra create web")
+			for _, helper := range testmachine.Helpers(t, o.firstHost.guestsDir()) {
+				o.Shell("pkill -STOP --parent " + filepath.Base(filepath.Dir(helper)))
+			}
+			o.obey(v1alpha1.ReasonGuestUnreachable, nil)
+		},
+		"GuestEnded": func(t *testing.T, o *owner) {
+			o.endByPowerOff(t, 3600)
+			o.obey(problem.ReasonGuestEnded, nil)
+			o.ssh("web", "test -e /root/file")
+		},
+		"NoGuest": func(t *testing.T, o *owner) {
+			o.endByPowerOff(t, 0)
+			o.obey(problem.ReasonNoGuest, nil)
+			o.Shell("kubectl infra wait web --for=contract/front=Deployed")
+		},
+		"SecretsAgreed": func(t *testing.T, o *owner) {
+			o.startNotesGuest()
+			o.edit("web", "contracts/-", `{"name": "back"}`)
+			account := o.pds.Clients()["alice"]
+			record, err := account.Get(t.Context(), lexicons.Infra, "web")
+			require.NoError(t, err)
+			record.Value["contracts"].([]any)[0].(map[string]any)["data"].(map[string]any)["keepDays"] = 1
+			account.Put(t, lexicons.Infra, "web", record.Value)
+			o.typeInto(o.awaitStatus(1, `"agree"`)[0].CommandLine("kubectl infra", ""), "y\n")
+			o.awaitStatus(0, "")
 		},
 		"Superseded": func(_ *testing.T, o *owner) {
 			o.startNotesGuest()
@@ -91,7 +140,7 @@ func TestTheCommandsOfAProblemEndIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			o := newOwner(t)
-			o.startHost(0)
+			o.firstHost = o.startHost(0)
 			run(t, o)
 		})
 	}

@@ -112,7 +112,7 @@ func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
 	k.Await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonRepositoryRolledBack)
 	k.Await("infra/deleted", ".status.phase", "Released")
 	k.Run(t, "infra", "resume", "unwanted", "--accept")
-	k.Run(t, "infra", "resume", "web", "--republish")
+	k.obey("resume web")
 	k.Await("infras", ".items[*].metadata.name", "deleted job web")
 
 	laptop := w.newRequester()
@@ -122,7 +122,7 @@ func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
 	k.Await("infra/web", ".spec.description", "edited")
 	require.Contains(t, laptop.Run(t, "infra", "orphans", "--plc-url", w.hostPDS.PLCURL), "Guests of other installations")
 
-	laptop.Run(t, "infra", "takeover")
+	laptop.obey("takeover")
 	laptop.Await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonUnknownGuest)
 	k.Await("arepo/default", reasonOf(v1alpha1.ConditionExecutor), v1alpha1.ReasonOtherExecutor)
 	require.Contains(t, laptop.Fails(t, "", "infra", "adopt", "web", "front"), "recovery-key import")

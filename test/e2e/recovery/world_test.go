@@ -3,10 +3,12 @@
 package recovery
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -47,6 +49,24 @@ func (i *installation) offline(change func()) {
 func (i *installation) follow(section string) string {
 	i.t.Helper()
 	return i.Shell(i.Documented(section)[0])
+}
+
+// obey runs the command of a problem, which starts with the given words, and waits until that problem has ended.
+func (i *installation) obey(words string) {
+	i.t.Helper()
+	pattern := regexp.MustCompile(`(?m)^ +kubectl infra ` + words + `.*$`)
+	await := func(printed bool) (command string) {
+		i.Until(fmt.Sprintf("status prints %s: %t", words, printed), func() error {
+			status := i.Do(i.t, "", "infra", "status").Out
+			if command = pattern.FindString(status); status == "" || (command != "") != printed {
+				return errors.New(status)
+			}
+			return nil
+		})
+		return command
+	}
+	i.Shell(await(true))
+	await(false)
 }
 
 var reasonOf = testinstallation.ReasonOf
