@@ -72,6 +72,8 @@ func testOneMachine(t *testing.T, w *world) {
 	require.NotContains(t, m.run(`cd blog; echo second version >index.html
 		(while sleep 0.1; do `+visit+` 2>&1 || true; done >../visits) & kubectl-infra deploy >/dev/null; kill $!; cat ../visits`), "curl:")
 	require.Equal(t, "second version\n", sh(t, visit))
+	require.Contains(t, m.run(`cd blog; sed -i s/80:80/80:81/ compose.yaml; kubectl-infra deploy`), "at which nothing listens")
+	require.NotContains(t, m.run(`kubectl-infra deploy blog --rollback`), "at which nothing listens")
 	m.run(`kubectl-infra compose blog exec -T web /busybox sh -c 'echo kept >/www/posts/first'; kubectl-infra backup blog`)
 	m.powerOff()
 	sh(t, "ip link delete server")

@@ -52,6 +52,9 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 	}
 	r.printOutcome(d, r.stored.Has(r.update.Secret), r.update.Applied)
 	g := client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}
+	for _, warning := range r.options.Contracts.PortWarnings(ctx, g, d.Spec.Routes...) {
+		r.warn("%s", warning)
+	}
 	r.factory.warnOfRecovery(ctx, r.Streams, r.client, g)
 	return r.offerRestore(ctx, g)
 }

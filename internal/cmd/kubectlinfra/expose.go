@@ -61,7 +61,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 			case o.remove:
 				return o.removeRoute(cmd.Context(), c)
 			case o.port != 0:
-				return o.expose(cmd.Context(), c)
+				return o.expose(cmd.Context(), f, c)
 			}
 			return o.list(cmd.Context(), f)
 		},
@@ -172,11 +172,15 @@ func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable) (out cl
 	return t.Describe(d, r), nil
 }
 
-func (o *exposeOptions) expose(ctx context.Context, c *client.Client) error {
+func (o *exposeOptions) expose(ctx context.Context, f *factory, c *client.Client) error {
+	contracts, err := f.contracts(c)
+	if err != nil {
+		return err
+	}
 	var r client.Route
 	var url, note string
 	c.AwaitFirstStatus(ctx, o.ref)
-	err := c.EditRoutes(ctx, func(t *client.RouteTable) (_ *client.Deployment, err error) {
+	err = c.EditRoutes(ctx, func(t *client.RouteTable) (_ *client.Deployment, err error) {
 		if r, err = o.route(ctx, t); err != nil {
 			return nil, err
 		}
@@ -201,6 +205,11 @@ func (o *exposeOptions) expose(ctx context.Context, c *client.Client) error {
 	note = fmt.Sprintf("%s leads to port %d of %s. %s", r.URL, r.Port, r.Guest, note)
 	if err = o.awaitName(ctx, c, r, url); err != nil {
 		note = "The route stays, and works as soon as you have removed the cause below. Its address is:"
+	} else if o.timeout > 0 {
+		g := client.DeclaredGuest{Deployment: r.Deployment, Contract: r.Contract}
+		for _, warning := range contracts.PortWarnings(ctx, g, r.Route) {
+			fmt.Fprintln(o.Err, "Warning: "+warning)
+		}
 	}
 	return errors.Join(o.printURL(r, note, url), err)
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -119,7 +120,7 @@ func (m *monitor) runCheck(ctx context.Context, i int, startingSince time.Time) 
 	for next := startingSince.Add(seconds(check.InitialDelaySeconds)); sleepUntil(ctx, next); {
 		began := time.Now()
 		next = began.Add(retryInterval)
-		err := m.attempt(ctx, check)
+		err := m.attempt(ctx, func(g Guest) error { return Attempt(ctx, g, check) })
 		if ctx.Err() != nil || errors.Is(err, guestlogin.ErrNoCertificate) {
 			continue
 		}
@@ -156,18 +157,23 @@ func (m *monitor) grace(err error, began time.Time) time.Duration {
 
 // watchPort counts only the attempts that the guest has answered.
 func (m *monitor) watchPort(ctx context.Context, i int) {
-	check := &v1alpha1.Check{TCPSocket: &v1alpha1.TCPSocketCheck{Port: m.plan.ports[i]}, FailureThreshold: portFailureThreshold}
+	check := &v1alpha1.Check{FailureThreshold: portFailureThreshold}
+	listens := func(g Guest) error {
+		ctx, cancel := context.WithTimeout(ctx, seconds(defaultTimeoutSeconds))
+		defer cancel()
+		return client.CheckListening(ctx, g.DialPort, int(m.plan.ports[i]))
+	}
 	var t tally
 	for next := time.Now(); sleepUntil(ctx, next); {
 		next = time.Now().Add(seconds(defaultPeriodSeconds))
-		if err := m.attempt(ctx, check); err == nil || errors.Is(err, errRefused) {
+		if err := m.attempt(ctx, listens); err == nil || errors.Is(err, client.ErrPortClosed) {
 			t.count(check, err)
 			m.publish(&m.ports[i], t.Result)
 		}
 	}
 }
 
-func (m *monitor) attempt(ctx context.Context, check *v1alpha1.Check) error {
+func (m *monitor) attempt(ctx context.Context, run func(Guest) error) error {
 	guest, release, err := m.borrow(ctx)
 	if errors.Is(err, guestlogin.ErrNoCertificate) {
 		return guestlogin.ErrNoCertificate
@@ -178,7 +184,7 @@ func (m *monitor) attempt(ctx context.Context, check *v1alpha1.Check) error {
 	if m.takeReportTurn() {
 		m.readReport(ctx, guest)
 	}
-	return Attempt(ctx, guest, check)
+	return run(guest)
 }
 
 // takeReportTurn reports whether this attempt also reads the guest's report.

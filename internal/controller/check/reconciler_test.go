@@ -214,8 +214,8 @@ func TestClosedPortOfARoute(t *testing.T) {
 		require.Equal(t, 1, w.writes)
 
 		w.portClosed = false
-		require.Empty(t, reasonAfter(30*time.Second))
-		w.portClosed = true
+		require.Empty(t, reasonAfter(31*time.Second))
+		w.proxyCloses = true // Docker publishes the port, but nothing listens in the container.
 		require.Equal(t, v1alpha1.ReasonPortClosed, reasonAfter(time.Hour))
 		w.stored.Annotations = nil
 		require.Empty(t, reasonAfter(0))

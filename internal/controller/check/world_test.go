@@ -33,6 +33,7 @@ type world struct {
 	mu                         sync.Mutex
 	apiDown, unreachable       bool
 	hangs, paused, portClosed  bool
+	proxyCloses                bool
 	exitCode, logins, attempts int
 	session                    *session
 	// report is nil if the agent is from an earlier release.
@@ -161,7 +162,10 @@ func (s *session) DialPort(context.Context, int) (net.Conn, error) {
 	if s.portClosed {
 		return nil, client.ErrPortClosed
 	}
-	conn, _ := net.Pipe()
+	conn, service := net.Pipe()
+	if s.proxyCloses {
+		return conn, service.Close()
+	}
 	return conn, nil
 }
 
