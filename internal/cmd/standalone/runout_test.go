@@ -62,3 +62,16 @@ func TestAFullOwnOfferNamesTheResourceAndItsKey(t *testing.T) {
 	m.request("second", nil)
 	require.Contains(t, m.awaitStatus("your own offer is full: the guests would require 2 of cpu, and capacity.cpu is 1"), "kubectl infra host")
 }
+
+func TestStopFirstKeepsTheGuestIfTheOwnOfferStaysTooSmall(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.setUpWithLocalGuests("--request-from", m.did())
+	m.edit("provider: local,", "provider: local, capacity: {memory: 3Gi},")
+	m.start()
+	m.plugin("create", "other", "-q")
+	m.plugin("create", "db", "--data", "/srv/db", "-q")
+	m.pluginFails("the old guest is kept", "resize", "db", "--memory=3Gi", "--stop-first", "--timeout=2m")
+	m.plugin("move", "db", "--abort")
+	m.plugin("resize", "db", "--memory=2Gi", "--stop-first")
+}

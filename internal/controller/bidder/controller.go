@@ -131,10 +131,12 @@ func (c *Controller) Run(ctx context.Context) error {
 }
 
 // Shortage returns why the offer of an account has no room for that account's own guest, or "".
-func (c *Controller) Shortage(workspace, did string, size *socialweb.MarketRfp_Size) string {
+// It does not count the guest whose ManagedDeployment has the name in without.
+func (c *Controller) Shortage(workspace, did, without string, size *socialweb.MarketRfp_Size) string {
 	for _, o := range c.api.Offers(workspace) {
 		if o.Status.DID == did {
 			guests := c.api.Guests(Key{Workspace: workspace, Offer: o.Name})
+			guests = slices.DeleteFunc(guests, func(d *v1alpha1.ManagedDeployment) bool { return d.Name == without })
 			if lacking := lackingCapacity(o, size, guests); lacking != "" || Full(o, did, size, guests) == "" {
 				return lacking
 			}

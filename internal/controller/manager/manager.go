@@ -116,11 +116,11 @@ type controller interface {
 }
 
 // ownShortage implements requester.Config.OwnShortage.
-func (m *Manager) ownShortage(workspace, did string, size *socialweb.MarketRfp_Size) string {
+func (m *Manager) ownShortage(workspace, did, without string, size *socialweb.MarketRfp_Size) string {
 	if m.Bidder == nil {
 		return ""
 	}
-	return m.Bidder.Shortage(workspace, did, size)
+	return m.Bidder.Shortage(workspace, did, without, size)
 }
 
 // New creates the controllers, but does not start them.

@@ -198,6 +198,9 @@ func (d *decider) mayBeFull(did string) bool {
 	if offering == nil || slices.ContainsFunc(d.Bids, func(b Bid) bool { return b.DID == did }) {
 		return false
 	}
+	if did == d.a.DID && d.OwnShortageStays {
+		return false // A move must not end its old guest in vain.
+	}
 	return offering.Unavailable == nil && d.unfit(offering) == ""
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -243,6 +244,16 @@ func (c *apiClient) SetOrphansCondition(ctx context.Context, workspace, repo str
 		}
 		return err
 	}))
+}
+
+// predecessor implements Environment.Predecessor.
+func (c *apiClient) predecessor(cc *v1alpha1.ComputeContract) string {
+	for _, s := range framework.Siblings(c.contractInformer, framework.WorkspaceOf(cc), cc) {
+		if compute.IsPeer(s) && s.Status.Receipt != nil && s.Labels[v1alpha1.LabelContract] == cc.Labels[v1alpha1.LabelContract] {
+			return path.Base(s.Status.Receipt.URI)
+		}
+	}
+	return ""
 }
 
 // hasPeers implements Environment.HasPeers.

@@ -35,7 +35,8 @@ type Config struct {
 	// Secrets is the source of the guests' Secrets. It may be nil.
 	Secrets Secrets
 	// OwnShortage, if set, returns why an account's offer in this process has no room for that account's guest, or "".
-	OwnShortage func(workspace, did string, size *socialweb.MarketRfp_Size) string
+	// It does not count the guest whose receipt has the key in without.
+	OwnShortage func(workspace, did, without string, size *socialweb.MarketRfp_Size) string
 	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
 	// Clock defaults to the real clock.
@@ -111,7 +112,7 @@ func New(c Config) (*Controller, error) {
 		API: api, Remote: c.Network, Guests: sshGuests{api, c.Guests, c.Secrets}, HasPeers: api.hasPeers, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
 		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused, Vouches: ctrl.vouches.Of,
 		Poller: &market.Poller[Key]{}, Maintenance: ctrl.prober.maintenance, Failure: ctrl.prober.failure, AwakeSince: ctrl.runner.Awake.Since,
-		OwnShortage: c.OwnShortage,
+		OwnShortage: c.OwnShortage, Predecessor: api.predecessor,
 	})
 	return ctrl, nil
 }

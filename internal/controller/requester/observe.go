@@ -167,7 +167,9 @@ func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.Comput
 		hosts = silent
 	}
 	if r.OwnShortage != nil && slices.Contains(hosts, a.DID) {
-		s.OwnShortage = r.OwnShortage(framework.WorkspaceOf(c), a.DID, recovery.RequestOf(c, a).Size)
+		workspace, size := framework.WorkspaceOf(c), recovery.RequestOf(c, a).Size
+		s.OwnShortage = r.OwnShortage(workspace, a.DID, "", size)
+		s.OwnShortageStays = r.OwnShortage(workspace, a.DID, r.Predecessor(c), size) != ""
 	}
 	if requiresFeature(c) {
 		for _, b := range s.Bids {

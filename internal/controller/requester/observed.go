@@ -86,6 +86,8 @@ type Observed struct {
 	AwaitsPeers bool
 	// OwnShortage says why the requester's own offer has no room for the guest. It is empty if that is unknown.
 	OwnShortage string
+	// OwnShortageStays is true if the end of the guest that this one replaces would not make enough room.
+	OwnShortageStays bool
 	// PrivateBidders lists the bidders whose records cannot be read because their accounts are at
 	// private addresses.
 	PrivateBidders []string

@@ -91,7 +91,9 @@ type Environment struct {
 	// HasPeers reports whether other contracts of the same deployment have guests.
 	HasPeers func(Key, *v1alpha1.ComputeContract) bool
 	// OwnShortage is Config.OwnShortage.
-	OwnShortage func(workspace, did string, size *socialweb.MarketRfp_Size) string
+	OwnShortage func(workspace, did, without string, size *socialweb.MarketRfp_Size) string
+	// Predecessor returns the receipt's key of the guest that a contract replaces, or "". OwnShortage requires it.
+	Predecessor func(*v1alpha1.ComputeContract) string
 	// AddressRefused reports whether an account is unreadable because it is at a private address.
 	AddressRefused func(did string) bool
 	// Vouches returns the accounts for which the given account has vouched. It is required if Rules
