@@ -91,10 +91,12 @@ func startWith(t *testing.T, configure func(*Gateway), trusted ...string) *world
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	w.address = listener.Addr().String()
+	early := w.send("GET " + host + askPath + "?domain=" + host)
 	var running sync.WaitGroup
 	running.Go(func() { assert.NoError(t, w.gateway.Run(t.Context(), listener)) })
 	t.Cleanup(running.Wait)
-	<-w.gateway.Ready()
+	require.Equal(t, http.StatusOK, w.read(early).status, "a request that precedes the start waits for the routes")
+	require.NoError(t, early.Close())
 	// The fake API loses the changes that precede a watch.
 	w.eventually(func(c *assert.CollectT) { assert.Len(c, w.api.Actions(), 8) })
 	return w

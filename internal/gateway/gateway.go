@@ -132,7 +132,7 @@ func newGateway(deploymentSource, contractSource versioned.Interface, login logi
 	return g, errors.Join(errs...)
 }
 
-// Ready returns a channel that is closed when the caches have synced. Until then, every request gets 503.
+// Ready returns a channel that is closed when the caches have synced. Until then, requests wait, and then get 503.
 func (g *Gateway) Ready() <-chan struct{} { return g.runner.Ready() }
 
 // Run serves on the listener until ctx is canceled, and then closes all connections. Call it only once.
@@ -143,7 +143,15 @@ func (g *Gateway) Run(ctx context.Context, listener net.Listener) error {
 	server := proxy.NewServer(requests, g)
 	server.BufferMiB, server.StallTimeout = g.limits.BufferMiB, g.limits.StallTimeout
 	var served errgroup.Group
-	for _, serve := range append(g.publicServers(ctx, server), func() error { return server.Serve(listener) }) {
+	servePrivate := func() error {
+		select { // After a restart, a visitor waits in the listener's backlog instead of getting an error.
+		case <-g.Ready():
+		case <-ctx.Done():
+		case <-time.After(proxy.ConnectTimeout):
+		}
+		return server.Serve(listener)
+	}
+	for _, serve := range append(g.publicServers(ctx, server), servePrivate) {
 		served.Go(func() error {
 			defer stop()
 			if err := serve(); ctx.Err() == nil {
