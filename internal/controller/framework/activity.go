@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// activityWindow is how long a deployment counts as active after its last progress.
-	activityWindow = 10 * time.Second
+	// activityWindow is how long a deployment counts as active after its last progress. In a large burst,
+	// the deployments take turns at each step, so a shorter time would count only a few of them.
+	activityWindow = maxStretchedBatch
 	// maxStretchedBatch is the longest duration to which the Stretch method extends a batch
 	// interval.
 	maxStretchedBatch = time.Minute
