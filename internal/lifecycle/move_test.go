@@ -126,7 +126,7 @@ func TestFailedUserDataFencesNewGuest(t *testing.T) {
 	w.configure(next, metav1.ConditionFalse)
 	w.contract().RestartToken = "1"
 	w.expect("guests: Fenced, Fenced; move: MoveFailed")
-	w.expectCondition("Stalled", metav1.ConditionTrue, v1alpha1.ReasonMoveFailed, "move --abort")
+	w.expectCondition("Stalled", metav1.ConditionTrue, v1alpha1.ReasonMoveFailed, "move web front --abort")
 	if old.Spec.RestartToken != "" {
 		t.Error("the old guest is restarted, which ends its fence")
 	}

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -39,6 +40,21 @@ func blockedMove(message string) *moveReport {
 func failedMove(why string) *moveReport {
 	return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "both guests are kept and neither serves; run `kubectl infra move --abort` to continue with the old guest, " +
 		"which lacks the new guest's writes. The new guest failed: " + cmp.Or(why, "it was fenced or released")}
+}
+
+// unnamedCommand matches the commands in the messages of a move.
+var unnamedCommand = regexp.MustCompile("(`kubectl infra (?:move|start|backup))( --|`)")
+
+// nameGuest adds the guest to the commands of a report, which can be nil, so that a user can paste them.
+func (s step) nameGuest(m *moveReport) {
+	if m == nil {
+		return
+	}
+	name := s.Deployment.Name
+	if s.Deployment.Kind != KindInfra {
+		name = v1alpha1.ShortNameEphemeralInfra + "/" + name
+	}
+	m.message = unnamedCommand.ReplaceAllString(m.message, "${1} "+name+" "+s.name+"${2}")
 }
 
 // describeMove returns what the status shows for a state. It returns nil if there is no move to show.

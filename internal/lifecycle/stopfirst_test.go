@@ -42,7 +42,7 @@ func TestStopFirstEndsOldGuestAfterItsBackupWasReadBack(t *testing.T) {
 	w.place(next, hostA)
 	w.claim(next)
 	w.configure(next, metav1.ConditionFalse)
-	w.expectCondition(v1alpha1.ConditionMoving, metav1.ConditionFalse, v1alpha1.ReasonMoveFailed, "move --abort")
+	w.expectCondition(v1alpha1.ConditionMoving, metav1.ConditionFalse, v1alpha1.ReasonMoveFailed, "move web front --abort")
 	w.configure(next, metav1.ConditionTrue)
 	w.expect("guests: deleted, Active")
 	require.Nil(t, w.d.Status.Data[0].Previous)

@@ -86,8 +86,8 @@ func (g *guest) isLostBy(loss Problem) bool {
 func (g *guest) problems() []Problem {
 	problems := g.ofContract(g.current, g.now)
 	for i := range problems {
-		if p := &problems[i]; p.Reason == v1alpha1.ReasonCheckFailed && g.deployment.IsProject() {
-			p.Remedy, p.Command = "See what fails. Then deploy a correction, or use deploy --rollback", g.command("exec NAME -- infra-compose check")
+		if g.deployment.IsProject() {
+			problems[i].adaptToProject()
 		}
 	}
 	if change := cmp.Or(g.announcedEnd(), g.stuckReplacement()); change != nil {
@@ -102,6 +102,20 @@ func (g *guest) problems() []Problem {
 		}
 	}
 	return problems
+}
+
+// adaptToProject replaces the remedies that do not suit a Compose project.
+func (p *Problem) adaptToProject() {
+	switch p.Reason {
+	case v1alpha1.ReasonCheckFailed:
+		p.Remedy = "See what fails. Then deploy a correction, or use deploy --rollback"
+		p.Command = p.command("exec NAME -- infra-compose check")
+	case v1alpha1.ReasonPortClosed:
+		p.Remedy = "Compare the route with the published ports. Then correct it with expose, or deploy a service that listens on 0.0.0.0"
+		p.Command = p.command("compose NAME ps")
+	case v1alpha1.ReasonSecretMissing:
+		p.Remedy, p.Command = "Deploy the project again from its directory, which writes the Secret", p.command("deploy NAME")
+	}
 }
 
 // addReplacement completes the remedy for a failed script. It prints the commands that end the guest only after
@@ -231,6 +245,8 @@ func (g *guest) missingGuest() *Problem {
 		p.Then = [][]string{g.command("request NAME")}
 	case compute.DeclaresData(g.current) && compute.NobodyCanBid(g.current):
 		p = g.problem(ReasonNoGuest, Critical, "Choose a host that may receive the data", "move NAME --to HOST")
+	case g.findsNoHost(g.current) && g.endedFirst():
+		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, or return to a guest like the old one", "move NAME --abort")
 	case g.findsNoHost(g.current) && g.asksOwnOffer():
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, or ask for a smaller guest. Show your offer and its guests", "host")
 	case g.findsNoHost(g.current):

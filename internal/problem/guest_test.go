@@ -198,3 +198,20 @@ func TestAFailedScriptEndsItsGuestOnlyAfterItIsCorrected(t *testing.T) {
 	infra.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
 	require.Equal(t, []string{"infra logs db"}, commands(), "the controller replaces the guest")
 }
+
+func TestAMoveThatEndedTheOldGuestAndFindsNoHostCanBeAborted(t *testing.T) {
+	w, infra, cc := runningGuest()
+	cc.Status, infra.Status.Contracts[0].Phase = v1alpha1.ComputeContractStatus{}, v1alpha1.ContractPhaseRequesting
+	infra.Status.States[0] = v1alpha1.GuestStatus{Contract: "main", State: v1alpha1.GuestMoving, WaitingSince: new(ago(patience))}
+	infra.Status.Data = []v1alpha1.ContractDataStatus{{Contract: "main", Previous: &v1alpha1.PreviousGuest{}}}
+	require.Equal(t, []string{"move", "db", "--abort"}, only(t, w, now).Command)
+}
+
+func TestOnlyDeployCanWriteAProjectsSecret(t *testing.T) {
+	w, infra, cc := runningGuest()
+	infra.Labels = map[string]string{view.LabelProject: "true"}
+	cc.Status.Conditions = []metav1.Condition{
+		{Type: v1alpha1.ConditionSecretCurrent, Status: isFalse, Reason: v1alpha1.ReasonSecretMissing},
+	}
+	require.Equal(t, []string{"deploy", "db"}, only(t, w, now).Command)
+}

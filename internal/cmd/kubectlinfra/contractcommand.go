@@ -166,7 +166,8 @@ func (m *contractCommand) warn(d *client.Deployment, contracts []string, release
 		return
 	}
 	for _, name := range contracts {
-		if d.PhaseOf(name) == v1alpha1.ContractPhaseReleasing || released.Has(name) && d.PhaseOf(name) != v1alpha1.ContractPhaseStaged {
+		releasing := d.PhaseOf(name) == v1alpha1.ContractPhaseReleasing && !d.AwaitsGuest(name) // A staged contract gets a new guest.
+		if releasing || released.Has(name) && d.PhaseOf(name) != v1alpha1.ContractPhaseStaged {
 			fmt.Fprintf(m.Err, "Warning: contract %s was released, and a request does not cancel a release that has begun: "+
 				"if the guest ends, stage the contract, then request it again\n", name)
 		}

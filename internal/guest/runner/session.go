@@ -80,7 +80,7 @@ func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error
 		}
 		result, err := s.handle(ctx, &q.Request, answerLog{answers, q.ID})
 		if diskFull(err) {
-			err = fmt.Errorf("the guest's disk is full, and kubectl infra status NAME shows the remedy: %w", err)
+			err = fmt.Errorf("the guest's disk is full, and kubectl infra status shows the remedy within a minute: %w", err)
 		}
 		if err != nil {
 			result = project.Result{Outcome: project.Refused, Message: err.Error()}

@@ -101,7 +101,7 @@ var serviceRules = []Rule{{
 }, {
 	When: When{Condition: v1alpha1.ConditionConfigured, Status: isFalse}, Owner: requester,
 	Health: stalled, Final: true, Prefix: "the user data was not applied: ", State: v1alpha1.GuestUserDataFailed, Reasons: []string{v1alpha1.ReasonUserDataFailed},
-	Group: Service, Problem: Problem{Names: "UserDataFailed", Severity: Critical, Remedy: "Read the log, and correct the user data", Command: "logs NAME", Replaces: true},
+	Group: Service, Problem: Problem{Names: "UserDataFailed", Severity: Critical, Remedy: "Read the log, and correct userData with `kubectl edit`", Command: "logs NAME", Replaces: true},
 }, {
 	When: When{Condition: v1alpha1.ConditionConfigured, Status: isUnknown, Except: []string{v1alpha1.ReasonUserDataRuns}}, Owner: requester,
 	Group: Service, Problem: Problem{After: Patience, Severity: Critical, Names: "DeliveryUnconfirmed", Remedy: "Log in to find the cause", Command: "ssh NAME"},
@@ -116,7 +116,7 @@ var checkRules = []Rule{{
 	Unready: unmetChecks, Health: reconciling, State: v1alpha1.GuestStarting,
 }, {
 	When: When{Condition: v1alpha1.ConditionRoutesOpen, Status: isFalse}, Owner: check,
-	Group: Service, Problem: Problem{Severity: Critical, Names: "PortClosed", Remedy: "Correct the route's port, or log in and start the service", Command: "ssh NAME"},
+	Group: Service, Problem: Problem{Severity: Critical, Names: "PortClosed", Remedy: "Correct the route's port with `kubectl infra expose`, or log in and start the service", Command: "ssh NAME"},
 }}
 
 // These faults do not affect Ready, because the move that repairs them would wait for it.
@@ -147,7 +147,7 @@ var otherRules = []Rule{{
 	Group: Service, Problem: Problem{After: time.Minute, Severity: Critical, Remedy: "Log in and start the service, and make the user data start it too", Command: "ssh NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Reason: v1alpha1.ReasonPrepareFailed}, Owner: backup,
-	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Read the log, and correct data.prepare", Command: "logs NAME", Replaces: true},
+	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Read the log, and correct data.prepare with `kubectl edit`", Command: "logs NAME", Replaces: true},
 }, {
 	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Reason: v1alpha1.ReasonSecretMissing}, Owner: backup,
 	Group: Data, Problem: Problem{Severity: Critical, Remedy: createSecret},

@@ -66,7 +66,7 @@ func unsaved(c *socialweb.ComputeContract) string {
 // hookDuty returns a clause that says what a hook must do so that a move loses no write.
 func hookDuty(c *socialweb.ComputeContract) string {
 	if c.Status.Data == nil || !c.Status.Data.HasHook {
-		return "; only the systemd units that data.prepare has started are shut down, so other programs lose what they keep only in memory"
+		return "; only a Compose project and the systemd units that data.prepare has started are shut down, so other programs lose what they keep only in memory"
 	}
 	return "; if /etc/infra/before-backup writes a dump, it must first stop the writers when INFRA_BACKUP is final, or later writes are lost"
 }
