@@ -103,7 +103,7 @@ func (r *BackupRef) sourceName() string {
 
 // sourceBackups returns the backups of a reference's source, and reports whether those are all. It reads
 // the storage unless a running guest lists them. For a deleted Infra, it also completes the reference.
-func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, HasContract bool) (listed []v1alpha1.Backup, complete bool, err error) {
+func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, hasContract bool) (listed []v1alpha1.Backup, complete bool, err error) {
 	var repo BackupRepository
 	switch name, contract, _ := strings.Cut(r.Repository, "/"); {
 	case r.Source.Deployment != nil:
@@ -118,7 +118,7 @@ func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, HasContract bo
 	case name == "":
 		return nil, false, nil
 	default:
-		if !HasContract {
+		if !hasContract {
 			contract = ""
 		}
 		if repo, err = c.FindRepository(ctx, recovery.BackupQuery{Name: name, Contract: contract}); err != nil {
@@ -152,13 +152,13 @@ func (r *BackupRef) unknownLatest(text string) error {
 
 // backupSource returns the contract whose repository a reference names. If the user has omitted the
 // contract, backupSource corrects the reference to the only contract of the Infra.
-func (c *Client) backupSource(ctx context.Context, r *BackupRef, HasContract bool) (DeclaredGuest, error) {
+func (c *Client) backupSource(ctx context.Context, r *BackupRef, hasContract bool) (DeclaredGuest, error) {
 	name, contract, _ := strings.Cut(r.Repository, "/")
 	d, err := c.Deployment(ctx, Target{Kind: Infras, Name: name})
 	if IsAbsent(err) { // The backups of a deleted Infra still exist.
 		return DeclaredGuest{}, nil
 	}
-	if err == nil && !HasContract {
+	if err == nil && !hasContract {
 		contract, err = d.OnlyContract()
 		r.Repository = name + "/" + contract
 	}

@@ -43,6 +43,7 @@ func TestWarningsAboutCostlyMistakes(t *testing.T) {
 		}
 		return nil
 	})
+	warnsOnce(`{"spec":{"routes":null}}`, "the public route for shop.example.net is removed")
 	require.Empty(t, edit(route(handle, "Private")))
 	warnsOnce(route(handle, "Public"), "could claim that identity")
 

@@ -75,7 +75,8 @@ func (f *factory) workspace(ctx context.Context) (*client.Client, *problem.Works
 	if err != nil {
 		return nil, nil, err
 	}
-	return c, c.ReadWorkspace(ctx, contracts), nil
+	w := c.ReadWorkspace(ctx, contracts)
+	return c, w, nil
 }
 
 // run returns the problems that remain after any dismissal.
