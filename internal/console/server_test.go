@@ -247,7 +247,9 @@ func TestFailedGuests(t *testing.T) {
 		got = append(got, problem.Title+": "+problem.Command)
 	}
 	require.Equal(t, []string{
-		"a: NoGuest: kubectl infra stage a", "b: NoGuest: kubectl infra stage b", "c: UserDataFailed: kubectl infra logs c",
+		"a: NoGuest: kubectl infra stage a && kubectl infra request a",
+		"b: NoGuest: kubectl infra stage b && kubectl infra request b",
+		"c: UserDataFailed: kubectl infra logs c",
 	}, got)
 }
 
