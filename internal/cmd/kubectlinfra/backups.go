@@ -124,7 +124,7 @@ func (o *backupsOptions) warnOfSecrets(infra *v1alpha1.Infra) {
 		fmt.Fprintf(o.Err, missing, printable.Line(bound.SecretRef.Name), "use kubectl infra recover, which restores it too")
 	}
 	for _, location := range infra.Spec.Backups {
-		if location.SecretRef.Name != "" {
+		if location.SecretRef != nil {
 			fmt.Fprintf(o.Err, missing, printable.Line(location.SecretRef.Name), "create it again")
 		}
 	}
