@@ -67,6 +67,10 @@ func (p *pass) backUp(ctx context.Context) (err error) {
 	if err := p.lock(); err != nil {
 		return err
 	}
+	damaged := compute.Reason(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged
+	if damaged && manualToken(p.c) != "" && !compute.MayBeFenced(p.c) {
+		_ = p.maintain(ctx) // The user may have repaired the storage. The backup reports any remaining damage.
+	}
 	s, err := p.backUpAndContinue(ctx)
 	switch {
 	case err == nil:

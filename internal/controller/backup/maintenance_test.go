@@ -95,3 +95,19 @@ func TestLastFullBackupIsKept(t *testing.T) {
 	}
 	w.equal("the last full backup", compute.LastFullBackup(w.data("a").Backups, w.get("a").Spec.Data, w.clock.Now()).ID, full.ID)
 }
+
+func TestManualBackupEndsRepairedDamage(t *testing.T) {
+	w := newWorld(t)
+	w.serve("a", "rows")
+	key := repositoryName + "/keys/" + strings.Repeat("0", 64)
+	require.NoError(t, w.files.Save(t.Context(), key, nil))
+	w.wait(time.Hour)
+	w.restart()
+	w.change("a", annotate(v1alpha1.AnnotationBackup, "before the repair"))
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
+	require.NotEmpty(t, w.data("a").LastRequest.BackupID)
+
+	require.NoError(t, w.files.Remove(t.Context(), key))
+	w.change("a", annotate(v1alpha1.AnnotationBackup, "after the repair"))
+	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
+}

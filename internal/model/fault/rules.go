@@ -160,7 +160,8 @@ var otherRules = []Rule{{
 }, {
 	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: v1alpha1.ReasonRepositoryDamaged}, Owner: backup,
 	Group: Data, Problem: Problem{
-		Severity: Warning, Remedy: "Check the storage. The next backup is complete, and the problem ends when the damaged backups are repaired or have expired",
+		Severity: Warning, Remedy: "New backups are complete. Wait until the damaged ones expire, or repair the storage and take a backup",
+		Command: "backup NAME",
 	},
 }, {
 	When: When{Condition: v1alpha1.ConditionBackedUp, Except: harmlessDataReasons}, Owner: backup,
