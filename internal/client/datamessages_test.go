@@ -66,3 +66,15 @@ func TestInterruptedWait(t *testing.T) {
 	_, err = c.follow(ctx, movingPair().DeclaredGuest, &DataOptions{Contracts: c}, nil)
 	require.ErrorContains(t, err, "the operation continues")
 }
+
+func TestAnOutageDoesNotHideAnUnsavedRecoveryKey(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+	c, err := New(&rest.Config{Host: server.URL})
+	require.NoError(t, err)
+	warnings := c.RecoveryWarnings(t.Context(), movingPair().DeclaredGuest, c)
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0], "cannot tell whether you have saved the recovery key")
+}

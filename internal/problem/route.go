@@ -64,6 +64,9 @@ func (w *Workspace) ofCertificates(d *view.Deployment, s Subject, now time.Time)
 
 // RouteFaults describes the faults of a route that its deployment does not show.
 func (w *Workspace) RouteFaults(d *view.Deployment, r v1alpha1.Route) (faults []string) {
+	if w.Unread[view.AtprotoRepos] != nil || w.Unread[view.ComputeContracts] != nil {
+		faults = append(faults, "the state of the certificate or the port is unknown: see kubectl infra status")
+	}
 	if view.CertificateFailure(w.Repos, r.Host) != nil {
 		faults = append(faults, "the certificate is missing or expires soon: see kubectl infra status")
 	}

@@ -48,3 +48,11 @@ func TestAClosedPortIsAFaultOfItsGuestsRoutes(t *testing.T) {
 	assert.Equal(t, []string{"nothing listens"}, w.RouteFaults(d, route))
 	assert.Empty(t, w.RouteFaults(d, v1alpha1.Route{Contract: "other"}))
 }
+
+func TestARouteIsNotFaultlessWhileItsStateIsUnknown(t *testing.T) {
+	for kind, faults := range map[*view.Kind]int{view.AtprotoRepos: 1, view.ComputeContracts: 1, view.ComputeOffers: 0} {
+		w, infra, _ := runningGuest()
+		w.Unread = map[*view.Kind]error{kind: assert.AnError}
+		assert.Len(t, w.RouteFaults(view.AsDeployment(infra), v1alpha1.Route{}), faults, kind.Name)
+	}
+}
