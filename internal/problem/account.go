@@ -2,7 +2,10 @@ package problem
 
 import (
 	"cmp"
+	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -23,4 +26,11 @@ func ofAccount(repo *v1alpha1.AtprotoRepo, now time.Time) []Problem {
 		guests = cmp.Or(guests, s.firstMatch(executorRules, conditions, now))
 	}
 	return found(s.firstMatch(loginRules, conditions, now), guests, s.firstMatch(notifyRules, conditions, now), s.firstMatch(pingRules, conditions, now))
+}
+
+// GuestsAreElsewhere reports whether only another installation of an account has guests, as after the loss of a machine.
+func (w *Workspace) GuestsAreElsewhere() bool {
+	return len(w.Contracts) == 0 && slices.ContainsFunc(w.Repos, func(r v1alpha1.AtprotoRepo) bool {
+		return meta.IsStatusConditionFalse(r.Status.Conditions, v1alpha1.ConditionOrphans)
+	})
 }

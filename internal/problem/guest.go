@@ -114,7 +114,8 @@ func (p *Problem) adaptToProject() {
 		p.Remedy = "Compare the route with the published ports. Then correct it with expose, or deploy a service that listens on 0.0.0.0"
 		p.Command = p.command("compose NAME ps")
 	case v1alpha1.ReasonSecretMissing:
-		p.Remedy, p.Command = "Deploy the project again from its directory, which writes the Secret", p.command("deploy NAME")
+		p.Remedy = "In a cluster, allow the controller to read the Secret. If the Secret was deleted, deploy the project from its directory"
+		p.Command = p.command("deploy NAME")
 	}
 }
 

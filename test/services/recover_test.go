@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -123,6 +124,10 @@ func loseAndRecover(t *testing.T, programs, storage string) {
 
 	m := newOwnMachine(t, pds, "", withStorage...)
 	require.Regexp(t, "(?s)another installation of this account hosts guests.*kubectl-infra recover", m.setup)
+	require.Eventually(t, func() bool {
+		output, _ := m.Command(t.Context(), "infra", "status").CombinedOutput()
+		return strings.Contains(string(output), "recover")
+	}, time.Minute, time.Second, "the status of the new machine names the next step")
 	p.registry.forwardTo(t, m.world)
 	require.Regexp(t, "(?s)gone +is left out.*miniflux +ran on your earlier machine.*wiki +still exists.*https://"+projectHost+".*wiki.example.net/.*token=",
 		m.plugin(t, "recover", "--key", key, "--old-installation-is-off"))

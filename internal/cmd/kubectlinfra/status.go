@@ -115,6 +115,9 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 		for _, line := range w.InTransition(subjects) {
 			fmt.Fprintln(o.Err, line)
 		}
+		if w.GuestsAreElsewhere() {
+			fmt.Fprintln(o.Err, "Warning: your guests belong to another installation, so their health is unknown here. If it was lost, run: kubectl infra recover")
+		}
 	}
 	return problems, nil
 }

@@ -135,7 +135,7 @@ func (c orphanCensus) condition(now time.Time) *metav1.Condition {
 	}
 	if len(messages) == 0 && c.shared {
 		out.Status, out.Reason = metav1.ConditionFalse, "OtherInstallation"
-		messages = append(messages, "another installation has rented guests; if it was lost, run `kubectl infra takeover`, and adopt them")
+		messages = append(messages, "another installation has rented guests; if it was lost, run `kubectl infra recover`")
 	}
 	if len(messages) == 0 {
 		return nil
