@@ -34,9 +34,10 @@ type Container struct {
 	Name         string
 	RestartCount int
 	State        struct {
-		Status    Status
-		ExitCode  int
-		StartedAt time.Time
+		Status     Status
+		ExitCode   int
+		StartedAt  time.Time
+		FinishedAt time.Time
 		// Health.Status is empty if the container has no health check, or has never started.
 		Health struct {
 			Status string

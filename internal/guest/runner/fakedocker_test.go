@@ -105,7 +105,7 @@ func (d *fakeDocker) run(c *fakeContainer) {
 func (d *fakeDocker) end(c *fakeContainer) {
 	if !c.Idle() {
 		d.g.noteStop(c)
-		c.State.Status, c.State.ExitCode = docker.Exited, 0
+		c.State.Status, c.State.ExitCode, c.State.FinishedAt = docker.Exited, 0, d.g.now
 		e := docker.Event{Action: "stop", TimeNano: d.g.now.UnixNano()}
 		e.Actor.Attributes = c.Config.Labels
 		d.g.stops = append(d.g.stops, e)

@@ -159,7 +159,7 @@ func (g *guestModel) tick() {
 		var code, seconds int
 		age := g.now.Sub(c.State.StartedAt)
 		if n, _ := fmt.Sscanf(c.command(), "exit %d %d", &code, &seconds); n == 2 && !c.Idle() && age >= time.Duration(seconds)*time.Second {
-			c.State.Status, c.State.ExitCode = docker.Exited, code
+			c.State.Status, c.State.ExitCode, c.State.FinishedAt = docker.Exited, code, g.now
 		}
 		if c.State.Health.Status == docker.Starting && age >= 2*time.Second {
 			if c.State.Health.Status = docker.Healthy; c.command() == "sick" {

@@ -14,6 +14,8 @@ const (
 	patience = time.Minute
 	// watchTime is how long a container without a health check must run before it counts as working.
 	watchTime = 5 * time.Second
+	// stopEventDelay is how long after a container's exit Docker can still report that someone has stopped it.
+	stopEventDelay = 2 * time.Second
 )
 
 // startPlan is the next step of an attempt whose containers exist.
@@ -30,10 +32,15 @@ type startPlan struct {
 // planStart decides which containers to start, and whether the attempt has ended.
 func planStart(w *world, a *attempt) (p startPlan) {
 	p.recheckAfter = time.Second
+	mayBeStopped := func(c docker.Container) bool {
+		return c.State.FinishedAt.After(a.CreatedAt) && w.now.Sub(c.State.FinishedAt).Abs() < stopEventDelay
+	}
 	var waiting, watched bool
 	worst := works
 	for _, s := range w.services {
 		switch due := w.due(s, a); {
+		case slices.ContainsFunc(due, mayBeStopped):
+			return startPlan{recheckAfter: time.Second}
 		case len(due) > 0 && w.dependenciesReady(s, a):
 			p.start = append(p.start, due...)
 		case len(due) > 0:

@@ -193,6 +193,20 @@ func TestProjectReturnsWithDockerExceptForWhatTheUserHasStopped(t *testing.T) {
 	g.requireGreen()
 }
 
+// Docker shows a container as exited before it sends the event that tells a stop from a crash.
+func TestStopDuringAnAttemptLastsAlthoughItsEventIsLate(t *testing.T) {
+	t.Parallel()
+	g := newGuest(t)
+	g.deploy(spec{file: `services: {web: {image: "app:1", restart: always}}`}, project.Succeeded)
+	g.restartDocker(func() {})
+	g.tick()
+	g.stopByHand("web")
+	_, err := g.reconcile(t.Context(), nil)
+	require.NoError(t, err)
+	g.settle()
+	g.requireRed("web has stopped on request")
+}
+
 func withVolume(definition string) spec {
 	return spec{file: `services: {web: {image: "app:1", volumes: [{type: volume, source: data, target: /data}]}}` + "\nvolumes: {data: " + definition + "}"}
 }
