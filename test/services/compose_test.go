@@ -222,7 +222,10 @@ func (p *project) mistypeATag(t testing.TB) {
 		cd /var/lib/infra-guest/runner; cp infra-guest new; mv new infra-guest
 		until [ /proc/$(systemctl show -P MainPID infra-compose)/exe -ef infra-guest ] && infra-compose check; do sleep 1; done`)
 	require.Equal(t, before, p.ssh(t, started))
-	p.ssh(t, "systemctl stop docker 2>&1; sleep 3; ! systemctl is-active docker && systemctl start docker")
+
+	// A check must not start Docker again through its socket.
+	p.ssh(t, `exec 2>&1; (sleep 1; infra-compose check) &
+		systemctl stop docker; sleep 3; ! systemctl is-active docker && systemctl start docker`)
 }
 
 func (p *project) breakAndRollBack(t testing.TB) {

@@ -51,7 +51,7 @@ func (w *world) runSteps(t *testing.T, steps []step) {
 				return nil
 			})
 		}) {
-			return
+			t.FailNow()
 		}
 	}
 }

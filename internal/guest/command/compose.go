@@ -44,7 +44,7 @@ func runProject(s streams, args []string) (int, error) {
 	r, padded := runner.New(), slices.Concat(args, []string{"", ""})
 	switch name, argument := padded[0], padded[1]; name {
 	case "check":
-		warnings, err := runner.CheckOnly().Check(ctx, argument)
+		warnings, err := r.Check(ctx, argument)
 		for _, warning := range warnings {
 			fmt.Fprintln(s.out, "Warning:", warning)
 		}

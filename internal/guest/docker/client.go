@@ -34,18 +34,18 @@ var (
 type Client struct{ http *http.Client }
 
 // New returns a client. A connection to the socket would make systemd start a stopped daemon, so the client
-// connects only if mayConnect returns true.
-func New(mayConnect func(context.Context) bool) *Client {
+// connects only while the daemon is active.
+func New() *Client {
 	return &Client{&http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		if !mayConnect(ctx) {
+		if !isActive(ctx) {
 			return nil, ErrDown
 		}
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}}}}
 }
 
-// IsActive reports whether systemd has started the daemon, and is not stopping it.
-func IsActive(ctx context.Context) bool {
+// isActive reports whether systemd has started the daemon, and is not stopping it.
+func isActive(ctx context.Context) bool {
 	return exec.CommandContext(ctx, "systemctl", "is-active", "--quiet", "docker.service").Run() == nil
 }
 

@@ -60,13 +60,6 @@ func (r *Runner) Check(ctx context.Context, revision string) (warnings []string,
 	return slices.Concat(a.Warnings, w.endless(), r.registryWarnings(w.revision)), nil
 }
 
-// CheckOnly returns a runner for Check. The service knows whether Docker runs, so this runner need not ask systemd.
-func CheckOnly() *Runner {
-	r := New()
-	r.docker = docker.New(func(context.Context) bool { return true })
-	return r
-}
-
 // Wait copies the log of the attempt for a revision, and returns its outcome.
 func (r *Runner) Wait(ctx context.Context, revision string, log io.Writer) project.Result {
 	return r.await(ctx, project.SecretID{Revision: revision}, "", log)

@@ -60,7 +60,7 @@ type Runner struct {
 // New returns the runner of this guest.
 func New() *Runner {
 	r := &Runner{
-		files: files{root: "/", beforeWrite: func() error { return nil }}, docker: docker.New(docker.IsActive),
+		files: files{root: "/", beforeWrite: func() error { return nil }}, docker: docker.New(),
 		resolve: resolveInRegistry, fenced: freeze.Fenced, now: time.Now, space: diskSpace,
 	}
 	r.takeOver = r.replaceScript
