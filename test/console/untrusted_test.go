@@ -64,7 +64,7 @@ func TestMarkupStaysText(t *testing.T) {
 
 	e.Click("Problems")
 	isText("#problems", "problems")
-	e.See("List the orphans", "Log in again", "web: RepositoryRolledBack", "infra resume web --republish")
+	e.See("list the orphans", "Log in again", "web: RepositoryRolledBack", "infra resume web --republish")
 	commands := testbrowser.Eval[[]string](e.Page, `[...document.querySelectorAll('#problems code')].map(c => c.innerText)`)
 	require.GreaterOrEqual(t, len(commands), 3)
 	require.NotRegexp(t, `<|rm -r`, strings.Join(commands, "\n"))
