@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -18,6 +19,9 @@ import (
 // maxSocketPath is the longest socket path that fits into sockaddr_un on every supported system,
 // including the suffixes that etcd adds.
 const maxSocketPath = 90
+
+// urlListSyntax contains the characters that etcd misreads in the URL of a socket.
+const urlListSyntax = ",;&+%#?"
 
 // Etcd is a running single-member etcd. It listens only on Unix sockets, so that only the current
 // user can reach it.
@@ -44,7 +48,7 @@ func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 	}
 	e := &Etcd{}
 	sockets := dir
-	if len(filepath.Join(dir, "client.sock")) > maxSocketPath {
+	if len(filepath.Join(dir, "client.sock")) > maxSocketPath || strings.ContainsAny(dir, urlListSyntax) {
 		if sockets, err = os.MkdirTemp("", "infra-etcd-"); err != nil {
 			return nil, fmt.Errorf("etcd: %w", err)
 		}

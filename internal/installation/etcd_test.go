@@ -15,6 +15,8 @@ import (
 func TestEtcdKeepsData(t *testing.T) {
 	for name, dir := range map[string]string{
 		"short path": filepath.Join(t.TempDir(), "e"),
+		"comma":      filepath.Join(t.TempDir(), "a,b"),
+		"plus":       filepath.Join(t.TempDir(), "a+b"),
 		"long path":  filepath.Join(t.TempDir(), strings.Repeat("d", 100)),
 	} {
 		t.Run(name, func(t *testing.T) {
