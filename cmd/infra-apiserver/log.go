@@ -1,11 +1,13 @@
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/klog/v2"
 )
 
@@ -39,5 +41,12 @@ func quietConsole(dataDir string) (flush func(), err error) {
 		}
 	}
 	klog.SetOutput(f)
+	utilruntime.ErrorHandlers[0] = logQuietly // The second handler limits the rate.
 	return klog.Flush, nil
+}
+
+// logQuietly keeps the errors that the Kubernetes libraries recover from off the console. They report
+// up to five for each request that its client abandons, as the controllers do when they stop.
+func logQuietly(ctx context.Context, err error, msg string, keysAndValues ...any) {
+	klog.FromContext(ctx).WithValues("err", err).Info(msg, keysAndValues...)
 }
