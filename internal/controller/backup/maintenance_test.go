@@ -2,6 +2,7 @@ package backup
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -110,4 +111,26 @@ func TestManualBackupEndsRepairedDamage(t *testing.T) {
 	require.NoError(t, w.files.Remove(t.Context(), key))
 	w.change("a", annotate(v1alpha1.AnnotationBackup, "after the repair"))
 	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
+}
+
+// The fault prevents the checks before and after the backup, but not the backup.
+func TestDamageOutlastsARestartAndAFailedCheck(t *testing.T) {
+	w := newWorld(t)
+	w.serve("a", "rows")
+	require.NoError(t, w.files.Save(t.Context(), repositoryName+"/keys/"+strings.Repeat("0", 64), nil))
+	w.wait(time.Hour)
+	w.restart()
+	var checked, stored atomic.Bool
+	w.files.SetFault(func(op teststorage.Op, name string) error {
+		if op == teststorage.OpSave && strings.Contains(name, "/snapshots/") {
+			stored.Store(true)
+		}
+		if op == teststorage.OpSave && strings.Contains(name, "/locks/") && (!checked.Swap(true) || stored.Load()) {
+			return storage.ErrUnavailable
+		}
+		return nil
+	})
+	w.change("a", annotate(v1alpha1.AnnotationBackup, "now"))
+	require.NotEmpty(t, w.data("a").LastRequest.BackupID)
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
 }

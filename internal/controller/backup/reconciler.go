@@ -106,7 +106,10 @@ func (r *Reconciler) recall(k Key, c *v1alpha1.ComputeContract) *memory {
 	found, _ := r.memories.Load(k)
 	m, _ := found.(*memory)
 	if m == nil || m.inputs.uid != c.UID {
-		m = &memory{maintenanceOwed: compute.Reason(c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged}
+		m = &memory{}
+		if known := compute.DataFailure(c.Status.Conditions, v1alpha1.ConditionBackedUp); known != nil && known.Reason == v1alpha1.ReasonRepositoryDamaged {
+			m.damage, m.maintenanceOwed, m.repairOwed = known.Message, true, true
+		}
 		r.memories.Store(k, m)
 	}
 	if _, suspected := r.suspected.LoadAndDelete(k); suspected && m.damage == "" {
