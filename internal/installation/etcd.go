@@ -20,6 +20,9 @@ import (
 // including the suffixes that etcd adds.
 const maxSocketPath = 90
 
+// maxTempDir is the length of the longest temporary directory in which Linux accepts the sockets' paths.
+const maxTempDir = 107 - len("/infra-etcd-4294967295/client.sock")
+
 // urlListSyntax contains the characters that etcd misreads in the URL of a socket.
 const urlListSyntax = ",;&+%#?"
 
@@ -49,6 +52,9 @@ func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 	e := &Etcd{}
 	sockets := dir
 	if len(filepath.Join(dir, "client.sock")) > maxSocketPath || strings.ContainsAny(dir, urlListSyntax) {
+		if temp := os.TempDir(); len(temp) > maxTempDir || strings.ContainsAny(temp, urlListSyntax) {
+			return nil, fmt.Errorf("etcd cannot listen in %s or in %s: set TMPDIR to a path of at most %d bytes without the characters %s", dir, temp, maxTempDir, urlListSyntax)
+		}
 		if sockets, err = os.MkdirTemp("", "infra-etcd-"); err != nil {
 			return nil, fmt.Errorf("etcd: %w", err)
 		}

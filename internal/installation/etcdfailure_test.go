@@ -63,3 +63,13 @@ func TestFullDiskIsNotReportedAsDamage(t *testing.T) {
 	require.ErrorContains(t, explainStoreError("store", fmt.Errorf("file resize error: %s", syscall.ENOSPC.Error())), "is full: free some space")
 	require.ErrorContains(t, explainStoreError("store", syscall.EROFS), "is read-only or failing")
 }
+
+func TestUnusableTemporaryDirectoryIsNotReportedAsDamage(t *testing.T) {
+	for _, name := range []string{"a,b", strings.Repeat("d", 110)} {
+		dir := filepath.Join(t.TempDir(), name)
+		require.NoError(t, os.Mkdir(dir, 0o700))
+		t.Setenv("TMPDIR", dir)
+		_, err := StartEtcd(t.Context(), dir)
+		require.ErrorContains(t, err, "set TMPDIR")
+	}
+}
