@@ -143,6 +143,9 @@ func (p *Provider) run(ctx context.Context, at deploymentDir, g *guest, desc *Gu
 		}
 		return nil
 	}
+	if err := p.checkNoOtherServer(ctx, g); err != nil {
+		return err
+	}
 	return g.start(p.kind.Command(desc), p.config.Clock.Now())
 }
 

@@ -53,6 +53,31 @@ func TestPowerOffCausedByStopDoesNotEndGuest(t *testing.T) {
 	w.await(p, v1alpha1.GuestRunning)
 }
 
+// Two installations on one machine can share a range of ports. The other guest's greeting must not
+// count as a response of this guest.
+func TestGuestWaitsWhileAnotherGuestHasItsPort(t *testing.T) {
+	w, other := newWorld(t), newWorld(t)
+	p := w.provider(stopping)
+	defer w.close(p)
+	require.NoError(t, apply(t, p, deployment(), 1))
+	before := w.await(p, v1alpha1.GuestRunning)
+	require.NoError(t, apply(t, p, deployment(func(s *v1alpha1.ManagedDeploymentSpec) { s.PowerState = v1alpha1.PowerStopped }), 2))
+
+	port := int(before.Endpoints[0].Port)
+	neighbor := other.provider(stopping, func(c *Config) { c.Ports = [2]int{port, port + 1} })
+	defer other.close(neighbor)
+	require.NoError(t, apply(t, neighbor, deployment(), 1))
+	other.await(neighbor, v1alpha1.GuestRunning)
+
+	err := apply(t, p, deployment(), 3)
+	require.NotEqual(t, v1alpha1.GuestRunning, w.observe(p).Guests[0].Phase)
+	require.ErrorContains(t, err, "another SSH server")
+
+	require.NoError(t, neighbor.Delete(t.Context(), ref, 2))
+	require.NoError(t, apply(t, p, deployment(), 4))
+	require.Equal(t, before, w.await(p, v1alpha1.GuestRunning))
+}
+
 func TestDeclaredPortBelongsToOneGuest(t *testing.T) {
 	w := newWorld(t)
 	p := w.provider(stopping)

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"strconv"
@@ -40,7 +41,7 @@ func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, runni
 	if p.hasResponded(g, running, false) {
 		return true
 	}
-	address := net.JoinHostPort(p.config.Address, strconv.Itoa(g.record.Port))
+	address := p.sshAddress(g)
 	hasResponded := probeSSH(ctx, address)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -75,6 +76,24 @@ func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, runni
 		}
 	})
 	return hasResponded
+}
+
+func (p *Provider) sshAddress(g *guest) string {
+	return net.JoinHostPort(p.config.Address, strconv.Itoa(g.record.Port))
+}
+
+// checkNoOtherServer returns an error if an SSH server responds at the address of a guest that is not
+// running. After the start, follow would mistake that server for the guest.
+func (p *Provider) checkNoOtherServer(ctx context.Context, g *guest) error {
+	address := p.sshAddress(g)
+	if !probeSSH(ctx, address) {
+		return nil
+	}
+	// The agent of a killed guest can respond for a moment longer.
+	if err := g.awaitUnlocked(); err != nil || !probeSSH(ctx, address) {
+		return err
+	}
+	return fmt.Errorf("another SSH server listens at the guest's address %s: stop that server", address)
 }
 
 // hasResponded reports whether a monitored guest has answered an SSH probe. The argument now is
