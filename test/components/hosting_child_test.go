@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -37,13 +38,14 @@ type child struct {
 	// Point is the point at which the child process halts. The process prints the point's name
 	// before it halts.
 	Point string
+	Ports [2]int
 }
 
 // crash starts a controller, and kills it when it reaches the given point. The method
 // then expires the controller's lease.
 func (w world) crash(dir, point string) {
 	w.Helper()
-	spec, err := json.Marshal(child{w.dev.Kubeconfig, dir, testguest.Program(w), point})
+	spec, err := json.Marshal(child{w.dev.Kubeconfig, dir, testguest.Program(w), point, testport.Range(w)})
 	if err != nil {
 		w.Fatal(err)
 	}
@@ -79,7 +81,7 @@ func runChild(spec string) {
 	fail(json.Unmarshal([]byte(spec), &c))
 	config, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig)
 	fail(err)
-	p, err := local.New(supervisor.Config{Dir: c.Dir, Agent: c.Agent}, tenant)
+	p, err := local.New(supervisor.Config{Dir: c.Dir, Agent: c.Agent, Ports: c.Ports}, tenant)
 	fail(err)
 	made, err := hosting.New(hosting.Config{Server: config, Host: "here", Providers: map[string]provider.Provider{"local": halting{p, c.Point}}})
 	fail(err)

@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
@@ -82,7 +83,7 @@ func (w world) startController(host string, p provider.Provider) (stop func()) {
 // when the test ends.
 func (w world) local(dir string) *supervisor.Provider {
 	w.Helper()
-	p, err := local.New(supervisor.Config{Dir: dir, Agent: testguest.Program(w), StopGuestsOnExit: true}, tenant)
+	p, err := local.New(supervisor.Config{Dir: dir, Agent: testguest.Program(w), Ports: testport.Range(w), StopGuestsOnExit: true}, tenant)
 	if err != nil {
 		w.Fatal(err)
 	}

@@ -106,7 +106,7 @@ func swapsMachines(was, is string) bool {
 // for those guests. The local provider is always enabled. Existing local guests therefore survive
 // if the user restarts the dev server with --guests=qemu.
 func (o *Options) addProviders(ctx context.Context, providers manager.Providers, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
-	here, err := local.New(supervisor.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, StopGuestsOnExit: true}, tenant)
+	here, err := local.New(supervisor.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, Ports: o.GuestPorts, StopGuestsOnExit: true}, tenant)
 	if err != nil {
 		return "", image, err
 	}

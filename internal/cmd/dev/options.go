@@ -57,6 +57,8 @@ type Options struct {
 	// GuestAgent is the path of infra-guest. If it is empty, the binary is searched for next to
 	// this program and on the PATH.
 	GuestAgent string
+	// GuestPorts is the range of the local guests' SSH ports, as in supervisor.Config.
+	GuestPorts [2]int
 	// QEMUImage is the path or URL of the image of virtual machines or containers. It defaults to Debian 13.
 	QEMUImage string
 	// QEMUReach lists the networks (CIDR) that those guests may connect to in addition to the internet.

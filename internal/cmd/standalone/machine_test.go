@@ -149,7 +149,9 @@ func (m *machine) setUpWithLocalGuests(args ...string) {
 	require.NoError(m, m.setup(m.pds.Accounts[0].Password, args...))
 	data, err := os.ReadFile(m.config)
 	require.NoError(m, err)
-	require.NoError(m, os.WriteFile(m.config, fmt.Appendf(data, "offer: {provider: local, ports: 31000-32767, requesters: [%q], images: [{name: host}]}\n", m.did()), 0o600))
+	ports := testport.Range(m)
+	data = fmt.Appendf(data, "offer: {provider: local, ports: %d-%d, requesters: [%q], images: [{name: host}]}\n", ports[0], ports[1]-1, m.did())
+	require.NoError(m, os.WriteFile(m.config, data, 0o600))
 	m.Cleanup(m.stopGuests)
 }
 

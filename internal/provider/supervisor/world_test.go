@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -19,11 +20,12 @@ import (
 type world struct {
 	testing.TB
 	dir, agent string
+	ports      [2]int
 }
 
 func newWorld(t testing.TB) world {
 	t.Helper()
-	w := world{t, t.TempDir(), testguest.Program(t)}
+	w := world{t, t.TempDir(), testguest.Program(t), testport.Range(t)}
 	t.Cleanup(func() { // Kill any guests that the test left running.
 		for _, p := range w.processes() {
 			if err := p.end(0); err != nil {
@@ -40,7 +42,7 @@ var NewSandbox func(agent string, tenants ...string) Kind
 // provider returns a new provider. The test must close it.
 func (w world) provider(change ...func(*Config)) *Provider {
 	w.Helper()
-	c := Config{Dir: w.dir, Agent: w.agent}
+	c := Config{Dir: w.dir, Agent: w.agent, Ports: w.ports}
 	for _, f := range change {
 		f(&c)
 	}

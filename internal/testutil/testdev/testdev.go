@@ -23,6 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
@@ -101,7 +102,7 @@ func Start(t testing.TB, o Options) *Dev {
 	}
 	do.Controller, do.Deadlines = o.Controller, o.Deadlines
 	if o.Guests != "" {
-		do.Guests, do.GuestAgent = dev.GuestsLocal, o.Guests
+		do.Guests, do.GuestAgent, do.GuestPorts = dev.GuestsLocal, o.Guests, testport.Range(t)
 		do.Gateway.Listen = "127.0.0.1:0"
 	}
 	if o.QEMUImage != "" {

@@ -9,15 +9,22 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+	"testing"
 	"time"
 )
 
 // Ports are allocated from a range below the ephemeral port range. The kernel therefore cannot
 // assign a stopped test server's port to another listener or to an outgoing connection.
 const (
-	first = 10_000
-	end   = 32_000
+	first = 20_000
+	end   = 30_000
 	tries = 100
+)
+
+// Range allocates blocks of ports from firstRange up to first.
+const (
+	firstRange = 10_000
+	rangeSize  = 40
 )
 
 // claims holds a UDP socket for each port number that this process has allocated. The socket tells
@@ -47,6 +54,21 @@ func Free() (string, error) {
 		}
 	}
 	return "", fmt.Errorf("no free port of loopback in %d tries: %w", tries, last)
+}
+
+// Range reserves ports for a provider's guests until the test ends. The second value is excluded. In a
+// shared range, another test's provider could take the port of a stopped guest.
+func Range(t testing.TB) [2]int {
+	t.Helper()
+	for _, block := range rand.Perm((first - firstRange) / rangeSize) {
+		port := firstRange + block*rangeSize
+		if udp, err := net.ListenPacket("udp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port))); err == nil {
+			t.Cleanup(func() { _ = udp.Close() })
+			return [2]int{port, port + rangeSize}
+		}
+	}
+	t.Fatal("all ranges of ports are reserved")
+	return [2]int{}
 }
 
 func claim(address string) error {

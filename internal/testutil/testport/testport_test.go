@@ -26,6 +26,20 @@ func TestPortsAreClaimed(t *testing.T) {
 	}
 }
 
+func TestRangesDoNotOverlap(t *testing.T) {
+	t.Parallel()
+	taken := map[int]bool{}
+	for range 40 {
+		ports := Range(t)
+		for port := ports[0]; port < ports[1]; port++ {
+			if taken[port] || port >= first {
+				t.Fatalf("port %d of the range %v has another owner", port, ports)
+			}
+			taken[port] = true
+		}
+	}
+}
+
 // A server can listen on a reserved port repeatedly. The port is outside the ephemeral range.
 func TestPorts(t *testing.T) {
 	t.Parallel()
