@@ -15,8 +15,7 @@ import (
 // The console shows the entries whose severity is E.
 func TestAbandonedRequestIsNotLoggedAsAnError(t *testing.T) {
 	defer klog.CaptureState().Restore()
-	handlers := slices.Clone(utilruntime.ErrorHandlers)
-	defer func() { utilruntime.ErrorHandlers = handlers }()
+	defer copy(utilruntime.ErrorHandlers, slices.Clone(utilruntime.ErrorHandlers))
 	dir := t.TempDir()
 	flush, err := quietConsole(dir)
 	require.NoError(t, err)
