@@ -41,8 +41,10 @@ func BenchmarkDeploy(b *testing.B) {
 	waiting := fmt.Sprintf("{image: %s/miniflux:2, command: cat, stdin_open: true, restart: always, stop_signal: SIGKILL}", registryHost)
 	p.write(b, "idle.yaml", fmt.Sprintf("services: {first: %s, second: %[1]s}", waiting))
 	p.deploy(b, p.name, "--file=idle.yaml")
+	p.infra(b, "backup") // Otherwise the backup that follows each change would run in the idle minute.
 	idle := []measure.Times{{p.idleCPU(b)}, nil}
 	p.edit(b, "remove", "checks", "null")
+	p.infra(b, "backup")
 	p.ssh(b, "systemctl kill -s STOP infra-compose")
 	idle[1] = measure.Times{p.idleCPU(b)}
 	p.ssh(b, "systemctl kill -s CONT infra-compose")
