@@ -45,8 +45,8 @@ func quietConsole(dataDir string) (flush func(), err error) {
 	return klog.Flush, nil
 }
 
-// logQuietly keeps the errors that the Kubernetes libraries recover from off the console. They report
-// up to five for each request that its client abandons, as the controllers do when they stop.
+// logQuietly writes an unhandled error of the Kubernetes libraries only to the log file. The libraries
+// report several such errors for each canceled request, and the controllers cancel requests when they stop.
 func logQuietly(ctx context.Context, err error, msg string, keysAndValues ...any) {
 	klog.FromContext(ctx).WithValues("err", err).Info(msg, keysAndValues...)
 }

@@ -13,7 +13,7 @@
 //	secrets/          the Secrets that guests receive
 //	backups/          the backups of guests' data, unless Config.BackupDir is set
 //	admin.kubeconfig  a client certificate for system:masters
-//	server.log        the command's log, except for errors
+//	server.log        the dev command's log
 package installation
 
 import (
