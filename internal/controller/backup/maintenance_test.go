@@ -134,3 +134,18 @@ func TestDamageOutlastsARestartAndAFailedCheck(t *testing.T) {
 	require.NotEmpty(t, w.data("a").LastRequest.BackupID)
 	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
 }
+
+// The outage replaces the reason, so only the repository still shows the damage after the restart.
+func TestDamageOutlastsARestartDuringAnOutage(t *testing.T) {
+	w := newWorld(t)
+	w.serve("a", "rows")
+	require.NoError(t, w.files.Save(t.Context(), repositoryName+"/keys/"+strings.Repeat("0", 64), nil))
+	w.wait(time.Hour)
+	w.files.SetFault(func(teststorage.Op, string) error { return storage.ErrUnavailable })
+	w.wait(time.Hour)
+	w.want("a", backedUp, v1alpha1.ReasonStorageUnavailable)
+	w.files.SetFault(nil)
+	w.restart()
+	w.settle()
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
+}
