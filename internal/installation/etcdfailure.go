@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -30,6 +31,7 @@ func explainStoreError(dir string, err error) error {
 		// Match the text, because bbolt does not always wrap the underlying error.
 		return strings.Contains(err.Error(), errno.Error())
 	}
+	var socket *net.OpError
 	switch {
 	case is(syscall.ENOSPC), is(syscall.EDQUOT):
 		return fmt.Errorf("the disk of the store %s is full: free some space, and start again; the store is intact (%w)", dir, err)
@@ -37,6 +39,8 @@ func explainStoreError(dir string, err error) error {
 		return fmt.Errorf("the disk of the store %s is read-only or failing: look for its errors in the kernel's log, repair it, and start again (%w)", dir, err)
 	case is(syscall.EACCES), is(syscall.EMFILE), is(syscall.ENOMEM), is(syscall.EADDRINUSE), errors.Is(err, bolterrors.ErrTimeout):
 		return fmt.Errorf("cannot use the store %s: %w", dir, err)
+	case errors.As(err, &socket), is(syscall.EPERM), is(syscall.ENOLCK):
+		return fmt.Errorf("cannot use the store %s: keep it on a local file system that allows writes, sockets and locks (%w)", dir, err)
 	}
 	return fmt.Errorf("the store %s is damaged: run infra-apiserver standalone restore FILE, or if you have no backup, move that directory away, "+
 		"start again and follow \"The store was lost\" in docs/recovery.md; guests keep their disks (%w)", dir, err)

@@ -3,6 +3,7 @@ package installation
 import (
 	"bytes"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -72,4 +73,12 @@ func TestUnusableTemporaryDirectoryIsNotReportedAsDamage(t *testing.T) {
 		_, err := StartEtcd(t.Context(), dir)
 		require.ErrorContains(t, err, "set TMPDIR")
 	}
+}
+
+// Some shared folders and FUSE file systems support neither sockets nor locks.
+func TestUnsuitableFileSystemIsNotReportedAsDamage(t *testing.T) {
+	err := &net.OpError{Op: "listen", Net: "unix", Err: os.NewSyscallError("bind", syscall.EOPNOTSUPP)}
+	require.ErrorContains(t, explainStoreError("store", err), "cannot use the store")
+	require.ErrorContains(t, explainStoreError("store", syscall.EPERM), "cannot use the store")
+	require.ErrorContains(t, explainStoreError("store", syscall.ENOLCK), "cannot use the store")
 }
