@@ -162,6 +162,13 @@ func (b *backupStorage) List(ctx context.Context, dir string) ([]storage.File, e
 	return b.Memory.List(ctx, dir)
 }
 
+func (b *backupStorage) Children(ctx context.Context, dir string) ([]string, error) {
+	if err := b.fault(ctx); err != nil {
+		return nil, err
+	}
+	return b.Memory.Children(ctx, dir)
+}
+
 func (b *backupStorage) Create(ctx context.Context, name string, data []byte) error {
 	return b.write(ctx, name, func() error { return b.Memory.Create(ctx, name, data) })
 }

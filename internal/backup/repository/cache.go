@@ -15,7 +15,7 @@ const (
 	cacheOverhead = 512
 )
 
-// A Cache keeps the encrypted snapshots, index files and packs of trees that were downloaded from S3. It serves a file only
+// A Cache keeps the encrypted keys, snapshots, index files and packs of trees that were downloaded from S3. It serves a file only
 // while the storage lists that file with the same size, time and ETag. It is safe for concurrent use by any repositories, and
 // its zero value is empty.
 type Cache struct {

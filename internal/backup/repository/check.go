@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
@@ -13,6 +15,9 @@ import (
 
 // checkDays is the number of days in which Check rereads every pack once.
 const checkDays = 30
+
+// concurrentChecks leaves most of the memory budget to the operations for which a user waits.
+const concurrentChecks = 8
 
 // Check rereads the index, the snapshots and today's thirtieth of the packs, and verifies that all packs exist. It marks
 // damaged packs, so that the next backup saves their blobs again, and removes no backup. It returns ErrDamaged until Prune
@@ -26,15 +31,18 @@ func (r *Repository) Check(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	today := r.clock.Now().Unix() / int64(day.Seconds())
+	var due []*pack
+	for id, p := range r.index.packs {
+		if !p.unusable && (int64(binary.BigEndian.Uint32(id[:]))-today)%checkDays == 0 {
+			due = append(due, p)
+		}
+	}
+	if err := r.checkPacks(ctx, due); err != nil {
+		return err
+	}
 	var damaged []string
 	for _, id := range sortedIDs(r.index.packs) {
-		p := r.index.packs[id]
-		if !p.unusable && (int64(binary.BigEndian.Uint32(id[:]))-today)%checkDays == 0 {
-			if err := r.checkPack(ctx, p); err != nil {
-				return err
-			}
-		}
-		if p.unusable {
+		if r.index.packs[id].unusable {
 			damaged = append(damaged, fileName(dataDir, id))
 		}
 	}
@@ -71,7 +79,26 @@ func (r *Repository) NeedsCheck() bool {
 	return len(r.index.broken)+len(r.brokenSnapshots)+len(r.brokenKeys) > 0
 }
 
-// checkPack marks a pack if two reads both fail to match its hash. The hash covers every blob and the header.
+// checkPacks marks the packs that are corrupt.
+func (r *Repository) checkPacks(ctx context.Context, packs []*pack) error {
+	var marking sync.Mutex
+	for part := range slices.Chunk(packs, concurrentChecks) {
+		err := forEach(ctx, part, (*pack).size, func(ctx context.Context, i int) error {
+			if err := r.checkPack(ctx, part[i]); !errors.Is(err, ErrDamaged) {
+				return err
+			}
+			marking.Lock()
+			defer marking.Unlock()
+			return r.markDamaged(ctx, part[i])
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkPack returns ErrDamaged if two reads both fail to match a pack's hash. The hash covers every blob and the header.
 func (r *Repository) checkPack(ctx context.Context, p *pack) error {
 	for range 2 {
 		hash := sha256.New()
@@ -86,5 +113,5 @@ func (r *Repository) checkPack(ctx context.Context, p *pack) error {
 			return nil
 		}
 	}
-	return r.markDamaged(ctx, p)
+	return ErrDamaged
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
 
 // Snapshots reads the current list of snapshots. It omits an unreadable snapshot only if the storage wrote that file before
@@ -19,45 +20,61 @@ func (r *Repository) Snapshots(ctx context.Context) (Snapshots, error) {
 	return r.loadSnapshots(ctx)
 }
 
+// SnapshotsAndIndex is like Snapshots, but meanwhile reads the index, which saves a restore two round trips.
+func (r *Repository) SnapshotsAndIndex(ctx context.Context) (list Snapshots, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reads = readCache{}
+	err = together(
+		func() (err error) { list, err = r.loadSnapshots(ctx); return err },
+		func() error { return r.refreshIndex(ctx) },
+	)
+	return list, err
+}
+
 func (r *Repository) loadSnapshots(ctx context.Context) (list Snapshots, err error) {
-	err = untilStable(func() error {
-		files, err := r.list(ctx, snapshotsDir)
-		if err != nil {
-			return err
+	var files map[format.ID]storage.File
+	read := func() (err error) {
+		if files, err = r.list(ctx, snapshotsDir); err == nil {
+			list, err = r.readSnapshots(ctx, files)
 		}
-		loaded := make(map[format.ID]Snapshot, len(files))
-		r.brokenSnapshots = nil
-		for _, id := range sortedIDs(files) {
-			s, ok := r.snapshots[id]
-			if !ok {
-				var stored storedSnapshot
-				if err := r.loadJSON(ctx, snapshotsDir, id, &stored); errors.Is(err, ErrDamaged) {
-					r.brokenSnapshots = append(r.brokenSnapshots, id)
-					continue
-				} else if err != nil {
-					return err
-				}
-				s = stored.decode(id)
-			}
-			loaded[id] = s
-		}
-		r.snapshots, list = loaded, slices.Collect(maps.Values(loaded))
-		list.sort()
-		for _, id := range r.brokenSnapshots {
-			if len(list) == 0 || !files[id].ModTime.Before(files[list[0].ID].ModTime) {
-				return brokenSnapshot(id)
-			}
-		}
-		return nil
-	})
-	// This check comes last, so that a volume that was unmounted during the list does not yield an empty list.
-	if err == nil {
+		return err
+	}
+	err = together(func() error { return untilStable(read) }, func() error { return r.checkIdentity(ctx) })
+	// A volume that was unmounted during the list must not yield a short list, so its check is repeated afterwards.
+	if err == nil && !fromBucket(files) {
 		err = r.checkIdentity(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return list, nil
+}
+
+func (r *Repository) readSnapshots(ctx context.Context, files map[format.ID]storage.File) (Snapshots, error) {
+	decode := func(s storedSnapshot, id format.ID) (Snapshot, error) { return s.decode(id), nil }
+	loaded, broken, err := loadListed(ctx, r, snapshotsDir, files, r.snapshots, decode)
+	if err != nil {
+		return nil, err
+	}
+	r.snapshots, r.brokenSnapshots = loaded, broken
+	list := Snapshots(slices.Collect(maps.Values(loaded)))
+	list.sort()
+	for _, id := range broken {
+		if len(list) == 0 || !files[id].ModTime.Before(files[list[0].ID].ModTime) {
+			return nil, brokenSnapshot(id)
+		}
+	}
+	return list, nil
+}
+
+// lockedSnapshots lists the snapshots, and meanwhile verifies the lock.
+func (w *Writer) lockedSnapshots(ctx context.Context) (list Snapshots, err error) {
+	err = together(
+		func() error { return w.lock.verify(ctx) },
+		func() (err error) { list, err = w.repo.loadSnapshots(ctx); return err },
+	)
+	return list, err
 }
 
 // Manifest returns the manifest of the newest listed snapshot that has one, or "".
@@ -102,15 +119,12 @@ func (w *Writer) commit(ctx context.Context, s Snapshot) (Snapshot, error) {
 	if err := w.flush(ctx); err != nil {
 		return Snapshot{}, err
 	}
-	list, err := r.loadSnapshots(ctx)
+	list, err := w.lockedSnapshots(ctx)
 	if err != nil {
 		return Snapshot{}, err
 	}
 	if newest := list.Newest(); newest != nil && s.Generation > 0 && s.Generation <= newest.Generation && compareOwners(&s, newest) != 0 {
 		return Snapshot{}, superseded(s, list)
-	}
-	if err := w.lock.verify(ctx); err != nil {
-		return Snapshot{}, err
 	}
 	s.Time = r.clock.Now().UTC()
 	stored := s.after(list).encode()
@@ -146,12 +160,9 @@ func (s Snapshot) after(list Snapshots) Snapshot {
 // confirm withdraws a new snapshot if the lock was lost, or if another guest claimed the repository during the write. If a
 // crash prevents the withdrawal, the superseded snapshot still sorts below the other guest's claim.
 func (w *Writer) confirm(ctx context.Context, s Snapshot) error {
-	err := w.lock.verify(ctx)
-	if err == nil && s.Generation > 0 {
-		var list Snapshots
-		if list, err = w.repo.loadSnapshots(ctx); err == nil && len(list) > 0 && compareOwners(&s, list.Newest()) < 0 {
-			err = superseded(s, list)
-		}
+	list, err := w.lockedSnapshots(ctx)
+	if err == nil && s.Generation > 0 && len(list) > 0 && compareOwners(&s, list.Newest()) < 0 {
+		err = superseded(s, list)
 	}
 	if errors.Is(err, errLockLost) || errors.Is(err, ErrSuperseded) {
 		return errors.Join(err, w.repo.backend.Remove(ctx, fileName(snapshotsDir, s.ID)))

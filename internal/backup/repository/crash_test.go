@@ -16,7 +16,7 @@ import (
 func (f *fixture) crashes(operation func(), check func(*testing.T, *fixture)) {
 	var names []string
 	var states []*teststorage.Memory
-	f.memory.SetFault(func(op teststorage.Op, name string) error {
+	f.setFault(func(op teststorage.Op, name string) error {
 		if op == teststorage.OpSave || op == teststorage.OpRemove {
 			dir, _, _ := strings.Cut(name, "/")
 			names, states = append(names, fmt.Sprintf("%d before %s %s", len(names), op, dir)), append(states, f.memory.Clone())
@@ -130,7 +130,7 @@ func TestOutageAtEveryOperation(t *testing.T) {
 				return r.Prune(t.Context(), oneDay)
 			}
 			calls = 0
-			f.memory.SetFault(func(teststorage.Op, string) error {
+			f.setFault(func(teststorage.Op, string) error {
 				if calls++; calls-1 == failAt || lasting && calls > failAt {
 					return errOutage
 				}

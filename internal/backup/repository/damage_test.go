@@ -28,7 +28,7 @@ func TestCheckReadsEachPackOnceInThirtyDays(t *testing.T) {
 		f.backup(files{"a": noise(i, 100)})
 	}
 	reads := map[string]int{}
-	f.memory.SetFault(func(op teststorage.Op, name string) error {
+	f.setFault(func(op teststorage.Op, name string) error {
 		if op == teststorage.OpLoad {
 			reads[name]++
 		}

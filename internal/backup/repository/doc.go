@@ -15,13 +15,19 @@
 // the file still exists before each index write and each removal, and after it has written a snapshot.
 //
 // A backup overrides the exclusive lock of this package at once, so a crash during pruning never delays a move. If the
-// owner still runs, at most one of its removals is in progress:
+// owner still runs, it finishes only the removals in progress, which are all of one kind:
 //
 //   - A snapshot has expired anyway.
 //   - The removal of an index file is harmless, because the backup first writes its own copy of the index.
 //   - A pack is removed only after the old index, so the backup cannot refer to the pack.
 //
 // Restic makes no such checks, so its exclusive lock blocks backups until it expires.
+//
+// # Concurrency
+//
+// A bucket can be far away, so an operation sends its independent requests together, within one memory budget for the process.
+// The steps above keep their order: each one starts after all requests of the previous one have succeeded. A Cache keeps
+// contents, but every list comes from the storage.
 //
 // # Secrets
 //

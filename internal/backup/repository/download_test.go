@@ -16,22 +16,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 )
 
-// meteredBucket lists ETags as S3 does, and counts the reads of packs and index files.
+// meteredBucket counts the reads of packs and index files.
 type meteredBucket struct {
-	*teststorage.Memory
+	teststorage.Bucket
 	bytes, requests atomic.Int64
 }
 
-func (b *meteredBucket) List(ctx context.Context, dir string) ([]storage.File, error) {
-	list, err := b.Memory.List(ctx, dir)
-	for i := range list {
-		list[i].ETag = format.Hash(b.Files()[dir+"/"+list[i].Name]).String()
-	}
-	return list, err
-}
-
 func (b *meteredBucket) Load(ctx context.Context, name string, offset, length int64) ([]byte, error) {
-	data, err := b.Memory.Load(ctx, name, offset, length)
+	data, err := b.Bucket.Load(ctx, name, offset, length)
 	if strings.HasPrefix(name, dataDir) || strings.HasPrefix(name, indexDir) {
 		b.bytes.Add(int64(len(data)))
 		b.requests.Add(1)
@@ -41,7 +33,7 @@ func (b *meteredBucket) Load(ctx context.Context, name string, offset, length in
 
 func (f *fixture) openMetered(cache *Cache) (*Repository, *meteredBucket) {
 	f.t.Helper()
-	bucket := &meteredBucket{Memory: f.memory}
+	bucket := &meteredBucket{Bucket: teststorage.Bucket{Memory: f.memory}}
 	r, err := Open(f.t.Context(), bucket, []string{password}, Options{Clock: f.clock, Cache: cache})
 	require.NoError(f.t, err)
 	return r, bucket
@@ -88,10 +80,12 @@ func fetch(t *testing.T, r *Repository, content files) error {
 	for _, name := range slices.Sorted(maps.Keys(content)) {
 		chunks = append(chunks, format.Hash([]byte(content[name])))
 	}
+	reader := r.NewReader(t.Context())
+	defer reader.Close()
 	for batch := range slices.Chunk(chunks, 64) {
-		r.Prefetch(t.Context(), batch)
+		reader.Expect(batch)
 		for _, id := range batch {
-			if _, err := r.LoadBlob(t.Context(), format.DataBlob, id); err != nil {
+			if _, err := reader.LoadBlob(t.Context(), format.DataBlob, id); err != nil {
 				return err
 			}
 		}
@@ -99,7 +93,7 @@ func fetch(t *testing.T, r *Repository, content files) error {
 	return nil
 }
 
-func TestPrefetchSkipsReplacedChunks(t *testing.T) {
+func TestReaderSkipsReplacedChunks(t *testing.T) {
 	t.Parallel()
 	const count, size = 100, 10000
 	f, content := newFixture(t), files{}
@@ -117,7 +111,7 @@ func TestPrefetchSkipsReplacedChunks(t *testing.T) {
 	require.ErrorIs(t, fetch(t, f.open(), content), ErrDamaged)
 }
 
-func TestPrefetchReadsAheadInRunsOfSmallFiles(t *testing.T) {
+func TestReaderReadsAheadInRunsOfSmallFiles(t *testing.T) {
 	t.Parallel()
 	f, content := newFixture(t), files{}
 	for i := range 1000 {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -69,10 +70,18 @@ func (r *Repository) list(ctx context.Context, dir string) (map[format.ID]storag
 			byID[id] = f
 		}
 	}
-	if hasETags := len(files) > 0 && files[0].ETag != ""; hasETags && r.cache != nil && dir != locksDir {
+	if fromBucket(byID) && r.cache != nil && dir != locksDir {
 		r.listed.Store(dir, byID)
 	}
 	return byID, nil
+}
+
+// fromBucket reports whether a list is known to come from S3.
+func fromBucket(files map[format.ID]storage.File) bool {
+	for _, f := range files {
+		return f.ETag != ""
+	}
+	return false
 }
 
 // saveJSON compresses and encrypts v. It returns the file's ID even if the storage fails, because the file can exist anyway.
@@ -92,6 +101,48 @@ func (r *Repository) loadJSON(ctx context.Context, dir string, id format.ID, v a
 	if err != nil {
 		return err
 	}
+	return r.openJSON(dir, id, data, v)
+}
+
+// loadListed returns the value of each listed file that can be decoded, and the IDs of the others. It downloads the files
+// that known lacks concurrently, but decodes one at a time, because only their compressed size is known.
+func loadListed[Stored, V any](ctx context.Context, r *Repository, dir string, files map[format.ID]storage.File, known map[format.ID]V,
+	decode func(Stored, format.ID) (V, error),
+) (values map[format.ID]V, broken []format.ID, err error) {
+	values = make(map[format.ID]V, len(files))
+	var missing []format.ID
+	for id := range files {
+		if v, ok := known[id]; ok {
+			values[id] = v
+		} else {
+			missing = append(missing, id)
+		}
+	}
+	var decoding sync.Mutex
+	size := func(id format.ID) int64 { return min(files[id].Size, maxFileSize) }
+	err = forEach(ctx, missing, size, func(ctx context.Context, i int) error {
+		id := missing[i]
+		data, err := r.loadFile(ctx, dir, id, size(id)+requestOverhead)
+		if err != nil {
+			return err
+		}
+		decoding.Lock()
+		defer decoding.Unlock()
+		var stored Stored
+		if r.openJSON(dir, id, data, &stored) == nil {
+			if v, err := decode(stored, id); err == nil {
+				values[id] = v
+				return nil
+			}
+		}
+		broken = append(broken, id)
+		return nil
+	})
+	slices.SortFunc(broken, format.ID.Compare)
+	return values, broken, err
+}
+
+func (r *Repository) openJSON(dir string, id format.ID, data []byte, v any) (err error) {
 	if format.Hash(data) != id {
 		return fmt.Errorf("%w: %s does not match its hash", ErrDamaged, fileName(dir, id))
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -119,12 +120,23 @@ func (f *fixture) restic() testrestic.Repository {
 
 // before runs action once, before the first operation that matches.
 func (f *fixture) before(op teststorage.Op, dir string, action func()) {
+	action = sync.OnceFunc(action)
 	f.memory.SetFault(func(o teststorage.Op, name string) error {
 		if o == op && strings.HasPrefix(name, dir) {
 			f.memory.SetFault(nil)
 			action()
 		}
 		return nil
+	})
+}
+
+// setFault sets a fault that concurrent operations run one at a time.
+func (f *fixture) setFault(fault func(teststorage.Op, string) error) {
+	var mu sync.Mutex
+	f.memory.SetFault(func(op teststorage.Op, name string) error {
+		mu.Lock()
+		defer mu.Unlock()
+		return fault(op, name)
 	})
 }
 

@@ -2,12 +2,12 @@ package repository
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
 
 const (
@@ -161,32 +161,21 @@ func (r *Repository) refreshIndex(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		old, x := r.index, r.index
-		for id := range old.files {
+		decode := func(s storedIndex, _ format.ID) ([]*pack, error) { return s.decode() }
+		loaded, broken, err := loadListed(ctx, r, indexDir, files, r.index.files, decode)
+		if err != nil {
+			return err
+		}
+		for id := range r.index.files {
 			if _, ok := files[id]; !ok {
-				x = newIndex()
+				r.index = newIndex()
 				break
 			}
 		}
-		x.broken = nil
-		for _, id := range sortedIDs(files) {
-			packs, ok := old.files[id]
-			if !ok {
-				var stored storedIndex
-				if err = r.loadJSON(ctx, indexDir, id, &stored); err == nil {
-					packs, err = stored.decode()
-				}
-				if errors.Is(err, ErrDamaged) {
-					x.broken = append(x.broken, id)
-					continue
-				}
-				if err != nil {
-					return err
-				}
-			}
-			x.addFile(id, packs)
+		r.index.broken = broken
+		for _, id := range sortedIDs(loaded) {
+			r.index.addFile(id, loaded[id])
 		}
-		r.index = x
 		return nil
 	})
 }
@@ -196,11 +185,11 @@ func (r *Repository) survey(ctx context.Context) error {
 	if err := r.refreshIndex(ctx); err != nil {
 		return err
 	}
-	marks, err := r.list(ctx, damagedDir)
-	if err != nil {
-		return err
-	}
-	files, err := r.list(ctx, dataDir)
+	var marks, files map[format.ID]storage.File
+	err := together(
+		func() (err error) { marks, err = r.list(ctx, damagedDir); return err },
+		func() (err error) { files, err = r.list(ctx, dataDir); return err },
+	)
 	if err != nil {
 		return err
 	}

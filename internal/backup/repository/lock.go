@@ -53,7 +53,7 @@ type lock struct {
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 
-	mu sync.Mutex
+	mu sync.RWMutex
 	id format.ID
 }
 
@@ -152,8 +152,8 @@ func (r *Repository) removeLock(ctx context.Context, id format.ID) error {
 
 // verify returns nil if the lock has existed without interruption since it was acquired.
 func (l *lock) verify(ctx context.Context) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.mu.RLock()
+	defer l.mu.RUnlock()
 	return l.exists(ctx)
 }
 

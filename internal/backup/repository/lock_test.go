@@ -28,8 +28,8 @@ func TestBackupInterruptsPruningAtEveryOperation(t *testing.T) {
 		r := f.open()
 		var added Snapshot
 		calls := 0
-		f.memory.SetFault(func(teststorage.Op, string) error {
-			if calls++; calls > at {
+		f.setFault(func(teststorage.Op, string) error {
+			if calls++; calls == at+1 {
 				f.memory.SetFault(nil)
 				added = f.backup(revived)
 			}
@@ -70,8 +70,8 @@ func TestPruningOvertakesStalledBackup(t *testing.T) {
 		f := base.with(t, base.memory.Clone())
 		r := f.open()
 		calls := 0
-		f.memory.SetFault(func(teststorage.Op, string) error {
-			if calls++; calls > at {
+		f.setFault(func(teststorage.Op, string) error {
+			if calls++; calls == at+1 {
 				f.memory.SetFault(nil)
 				f.advance(LockExpiry + time.Second)
 				require.NoError(t, f.open().Prune(t.Context(), oneDay))

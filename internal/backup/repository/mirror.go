@@ -5,31 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-
-	"golang.org/x/sync/errgroup"
 
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
 
-// mirrorConcurrency is the number of files that Mirror holds in memory.
-const mirrorConcurrency = 4
+// mirrorCopies is the number of copies of a file that Mirror holds in memory.
+const mirrorCopies = 4
 
 // mirrorOrder lists the parts of a repository so that an interrupted copy is a valid repository with fewer snapshots.
 var mirrorOrder = []string{keysDir, configFile, dataDir, damagedDir, indexDir, secretsDir, snapshotsDir}
-
-// List returns the directories of a location that contain a repository, in order.
-func List(ctx context.Context, location storage.Backend) (dirs []string, _ error) {
-	files, err := location.List(ctx, ".")
-	for _, f := range files {
-		if dir, ok := strings.CutSuffix(f.Name, "/"+configFile); ok {
-			dirs = append(dirs, dir)
-		}
-	}
-	slices.Sort(dirs)
-	return dirs, err
-}
 
 // CheckMirror returns an error if the destination contains another repository than the source.
 func CheckMirror(ctx context.Context, from, to storage.Backend) error {
@@ -57,15 +42,15 @@ func Mirror(ctx context.Context, from, to storage.Backend) error {
 	if err != nil {
 		return err
 	}
+	size := func(f storage.File) int64 { return mirrorCopies * f.Size }
 	for _, part := range mirrorOrder {
-		copies, ctx := errgroup.WithContext(ctx)
-		copies.SetLimit(mirrorConcurrency)
+		var selected []storage.File
 		for _, f := range files {
 			if top, _, _ := strings.Cut(f.Name, "/"); top == part {
-				copies.Go(func() error { return mirrorFile(ctx, from, to, f) })
+				selected = append(selected, f)
 			}
 		}
-		if err := copies.Wait(); err != nil {
+		if err := forEach(ctx, selected, size, func(ctx context.Context, i int) error { return mirrorFile(ctx, from, to, selected[i]) }); err != nil {
 			return err
 		}
 	}

@@ -56,11 +56,13 @@ func (p *pruner) run(ctx context.Context, policy Policy) error {
 	if err := p.remove(ctx, snapshotsDir, expired); err != nil {
 		return err
 	}
-	var damaged []format.ID
-	for _, s := range list {
-		if slices.Contains(expired, s.ID) {
-			continue
-		}
+	kept := slices.DeleteFunc(list, func(s Snapshot) bool { return slices.Contains(expired, s.ID) })
+	var roots, damaged []format.ID
+	for _, s := range kept {
+		roots = append(roots, s.Tree)
+	}
+	r.ExpectTrees(roots)
+	for _, s := range kept {
 		if err := p.markUsed(ctx, s.Tree, 0); err != nil {
 			return err
 		}
@@ -76,7 +78,7 @@ func (p *pruner) run(ctx context.Context, policy Policy) error {
 	if len(r.brokenSnapshots) > 0 {
 		return brokenSnapshot(r.brokenSnapshots[0])
 	}
-	if err := p.removeSecrets(ctx, list, expired); err != nil {
+	if err := p.removeSecrets(ctx, kept); err != nil {
 		return err
 	}
 	if !p.blind {
@@ -112,6 +114,7 @@ func (p *pruner) markUsed(ctx context.Context, id format.ID, depth int) error {
 	if err != nil {
 		return err
 	}
+	p.ExpectTrees(slices.DeleteFunc(slices.Clone(subtrees), func(id format.ID) bool { return p.used[handle{id, format.TreeBlob}] }))
 	for _, subtree := range subtrees {
 		if err := p.markUsed(ctx, subtree, depth+1); err != nil {
 			return err
@@ -148,8 +151,11 @@ func (p *pruner) rewrite(ctx context.Context, sparse []sparsePack) error {
 	var freed int64
 	for len(sparse) > 0 {
 		obsolete := map[format.ID]bool{}
-		before, budget := p.size, min(packSize+freed, maxRoundSize)
-		for len(sparse) > 0 && (len(obsolete) == 0 || p.size-before < budget) {
+		before, room := p.size, min(packSize+freed, maxRoundSize)
+		for _, s := range slices.Backward(sparse) {
+			p.repo.reads.expect(s.pack)
+		}
+		for len(sparse) > 0 && (len(obsolete) == 0 || p.size-before < room) {
 			s := sparse[0]
 			for _, h := range s.used {
 				data, err := p.repo.loadBlob(ctx, h)
@@ -176,7 +182,7 @@ func (p *pruner) rewrite(ctx context.Context, sparse []sparsePack) error {
 
 // sparsePack is a pack to rewrite, with the blobs to keep.
 type sparsePack struct {
-	id   format.ID
+	*pack
 	used []handle
 }
 
@@ -202,9 +208,9 @@ func (p *pruner) plan(ctx context.Context) (obsolete map[format.ID]bool, sparse 
 		case candidate.unusable:
 			// The pack has the only copy of a blob, so it is kept in case its file is repaired.
 		case unusedBytes*100 > size*maxUnusedPercent:
-			sparse = append(sparse, sparsePack{id, used})
+			sparse = append(sparse, sparsePack{candidate, used})
 		case size < smallPackSize && len(candidate.entries) < maxPackBlobs/4:
-			small = append(small, sparsePack{id, used})
+			small = append(small, sparsePack{candidate, used})
 		}
 	}
 	if len(small) >= minSmallPacks {

@@ -11,34 +11,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
 
-// These constants limit the parts of packs that are cached. Each incremental backup adds small packs to a later read.
-const maxWindows, maxWindowBytes = 64, 4 * packSize
-
 // readCache serves the reads of one operation. Snapshots, Begin and Close reset it.
 type readCache struct {
 	// windows are the most recently used parts of packs, with the latest first.
 	windows []window
-	// prefetched is the result of the last Prefetch.
-	prefetched []window
+	// expected is a stack of the packs that the operation will probably read, and isExpected contains the same packs.
+	expected   []*pack
+	isExpected map[*pack]bool
 	// refreshed means that the index was read again after a blob was not found.
 	refreshed bool
 	// unindexed contains the packs that no index file lists. It is nil until a blob is not found in the refreshed index.
 	unindexed *index
-}
-
-type window struct {
-	pack   format.ID
-	offset int64
-	data   []byte
-}
-
-// ciphertext returns nil unless the window contains the whole blob.
-func (w window) ciphertext(l location) []byte {
-	start, end := int64(l.entry().offset)-w.offset, l.entry().end()-w.offset
-	if w.pack != l.pack.id || start < 0 || end > int64(len(w.data)) {
-		return nil
-	}
-	return w.data[start:end]
 }
 
 // LoadBlob returns the verified plaintext of a blob, or ErrDamaged if the repository has no intact copy.
@@ -98,7 +81,7 @@ func (r *Repository) loadCopy(ctx context.Context, l location) ([]byte, error) {
 		if data, err := r.key.openBlob(l.entry(), sealed); err == nil {
 			return data, nil
 		}
-		r.reads.windows, r.reads.prefetched = nil, nil
+		r.reads.windows = nil
 	}
 	// The storage can be read-only. Check finds the pack again in that case.
 	_ = r.markDamaged(ctx, l.pack)
@@ -114,71 +97,33 @@ func (r *Repository) markDamaged(ctx context.Context, p *pack) error {
 	return r.backend.Save(ctx, fileName(damagedDir, p.id), nil)
 }
 
-// readRange returns a blob's ciphertext. To save round trips, it reads all trees of a small pack at once, and reads ahead
-// if the blob follows a cached window.
-func (r *Repository) readRange(ctx context.Context, l location) ([]byte, error) {
-	for _, w := range r.reads.prefetched {
-		if sealed := w.ciphertext(l); sealed != nil {
-			return sealed, nil
-		}
-	}
-	e := l.entry()
-	start, end := int64(e.offset), e.end()
-	packEnd := l.pack.entries[len(l.pack.entries)-1].end()
-	found := window{}
-	others := make([]window, 1, len(r.reads.windows)+1)
-	for _, w := range r.reads.windows {
-		windowEnd := w.offset + int64(len(w.data))
-		switch {
-		case w.ciphertext(l) != nil:
-			found = w
-		case w.pack == l.pack.id && w.offset <= start && start <= windowEnd:
-			end = max(e.end(), min(packEnd, start+packSize))
-		default:
-			others = append(others, w)
-		}
-	}
-	if found.data == nil {
-		var data []byte
-		var err error
-		if e.typ == format.TreeBlob && packEnd <= packSize+packSize/4 {
-			start = 0
-			data, err = r.loadFile(ctx, dataDir, l.pack.id, max(packEnd, l.pack.size()))
-		} else {
-			data, err = r.backend.Load(ctx, fileName(dataDir, l.pack.id), start, end-start)
-		}
-		if err != nil || start+int64(len(data)) < e.end() {
-			return nil, err
-		}
-		found = window{pack: l.pack.id, offset: start, data: data}
-	}
-	others[0] = found
-	kept := 0
-	for size := 0; kept < min(len(others), maxWindows) && size < maxWindowBytes; kept++ {
-		size += len(others[kept].data)
-	}
-	r.reads.windows = slices.Delete(others, kept, len(others))
-	return found.ciphertext(l), nil
-}
-
 // findUnindexed reads the headers of the packs that the index lacks. Such a pack can be removed at any time, so a backup
 // never refers to it.
 func (r *Repository) findUnindexed(ctx context.Context) error {
 	if err := errors.Join(r.checkIdentity(ctx), r.survey(ctx)); err != nil {
 		return err
 	}
-	found := newIndex()
+	var packs []*pack
 	for _, id := range sortedIDs(r.packSizes) {
-		if r.index.packs[id] != nil {
-			continue
+		if r.index.packs[id] == nil {
+			packs = append(packs, &pack{id: id, unusable: true})
 		}
-		entries, err := r.loadHeader(ctx, id, r.packSizes[id])
-		if err != nil && !errors.Is(err, errHeader) && !errors.Is(err, storage.ErrUnreadable) && !errors.Is(err, storage.ErrNotFound) {
-			return err
-		}
-		found.addPack(&pack{id: id, entries: entries, unusable: true})
 	}
-	r.reads.unindexed = found
+	err := forEach(ctx, packs, func(p *pack) int64 { return r.packSizes[p.id] }, func(ctx context.Context, i int) (err error) {
+		p := packs[i]
+		p.entries, err = r.loadHeader(ctx, p.id, r.packSizes[p.id])
+		if errors.Is(err, errHeader) || errors.Is(err, storage.ErrUnreadable) || errors.Is(err, storage.ErrNotFound) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	r.reads.unindexed = newIndex()
+	for _, p := range packs {
+		r.reads.unindexed.addPack(p)
+	}
 	return nil
 }
 

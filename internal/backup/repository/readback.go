@@ -1,13 +1,14 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
 	"math"
 	"path"
+	"slices"
 	"strings"
-	"sync"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 )
@@ -18,6 +19,9 @@ const maxLinks = 8
 // maxSizedFiles limits the memory of SizeBelow.
 const maxSizedFiles = 1 << 16
 
+// maxCollectedChunks is the number of chunks at which a walk pauses to read them.
+const maxCollectedChunks = 1 << 14
+
 // ReadBack reads everything that a restore of a tree requires. It returns ErrDamaged if a part is
 // missing or corrupt.
 func (r *Repository) ReadBack(ctx context.Context, tree format.ID) error {
@@ -27,50 +31,77 @@ func (r *Repository) ReadBack(ctx context.Context, tree format.ID) error {
 // Verify is like ReadBack, but reads only about limit bytes of the files' contents. For the rest, it checks that the
 // packs exist and have the right size.
 func (r *Repository) Verify(ctx context.Context, tree format.ID, limit int64) error {
-	seen := map[handle]bool{}
-	surveyed := sync.OnceValue(func() error {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		return r.survey(ctx)
-	})
-	readChunk := func(h handle) error {
-		if seen[h] {
-			return nil
-		}
-		seen[h] = true
-		if limit <= 0 {
-			if err := surveyed(); err != nil || r.hasUsable(h) {
-				return err
-			}
-		}
-		data, err := r.LoadBlob(ctx, h.typ, h.id)
-		limit -= int64(len(data))
+	r.mu.Lock()
+	err := r.survey(ctx)
+	r.mu.Unlock()
+	if err != nil {
 		return err
 	}
-	for pending := []format.ID{tree}; len(pending) > 0; pending = pending[1:] {
-		h := handle{pending[0], format.TreeBlob}
-		if seen[h] {
+	wanted := func(chunk handle) bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		l, ok := r.index.usable(chunk)
+		if !ok || limit <= 0 {
+			return !ok
+		}
+		limit -= int64(max(l.entry().plaintextSize(), maxGap)) // A tiny chunk can cost a request of its own.
+		return true
+	}
+	return r.readBlobs(ctx, tree, wanted, func(format.BlobType, []byte) error { return nil })
+}
+
+// readBlobs calls use once for a tree, for each tree below it, and for each of their chunks that is wanted.
+func (r *Repository) readBlobs(ctx context.Context, root format.ID, wanted func(handle) bool, use func(format.BlobType, []byte) error) error {
+	seen := map[handle]bool{}
+	var chunks []format.ID
+	collect := func(chunk handle) (err error) {
+		if !seen[chunk] && wanted(chunk) {
+			seen[chunk], chunks = true, append(chunks, chunk.id)
+		}
+		if len(chunks) == maxCollectedChunks {
+			err, chunks = r.readChunks(ctx, chunks, use), nil
+		}
+		return err
+	}
+	// The walk is depth-first, because a backup stores its blobs in about that order.
+	for pending := []format.ID{root}; len(pending) > 0; {
+		h := handle{pending[len(pending)-1], format.TreeBlob}
+		if pending = pending[:len(pending)-1]; seen[h] {
 			continue
 		}
 		seen[h] = true
 		data, err := r.LoadBlob(ctx, h.typ, h.id)
+		if err == nil {
+			err = cmp.Or(ctx.Err(), use(h.typ, data))
+		}
 		if err != nil {
 			return err
 		}
-		subtrees, err := subtreesOf(h.id, data, readChunk)
+		subtrees, err := subtreesOf(h.id, data, collect)
 		if err != nil {
 			return err
 		}
+		r.ExpectTrees(subtrees)
+		slices.Reverse(subtrees)
 		pending = append(pending, subtrees...)
 	}
-	return nil
+	return r.readChunks(ctx, chunks, use)
 }
 
-func (r *Repository) hasUsable(h handle) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	_, ok := r.index.usable(h)
-	return ok
+func (r *Repository) readChunks(ctx context.Context, chunks []format.ID, use func(format.BlobType, []byte) error) error {
+	reader := r.NewReader(ctx)
+	defer reader.Close()
+	reader.Expect(chunks)
+	for _, id := range chunks {
+		data, err := reader.LoadBlob(ctx, format.DataBlob, id)
+		if err == nil {
+			err = use(format.DataBlob, data)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ReadFile returns a file of a tree by its absolute path, and follows symbolic links. It returns fs.ErrNotExist

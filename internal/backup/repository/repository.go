@@ -30,7 +30,7 @@ type Options struct {
 	Clock clock.PassiveClock
 	// KeyCost is scrypt's parameter N for a new repository. The default is DefaultKeyCost.
 	KeyCost int
-	// Cache is optional, and saves the downloads of routine backups. Omit it for Check and Prune, which must read the storage.
+	// Cache is optional, and saves repeated downloads. Check and Prune stop using it. Omit it for Verify and ReadBack.
 	Cache *Cache
 }
 
@@ -42,6 +42,8 @@ type Repository struct {
 	key     *key
 	// config is the encrypted configuration, which identifies the repository.
 	config []byte
+	// password is the position of the password that has opened the repository.
+	password int
 	// brokenKeys lists the key files that did not match their hashes when the repository was opened.
 	brokenKeys []format.ID
 
@@ -82,12 +84,19 @@ func newRepository(backend storage.Backend, opts Options) *Repository {
 // contains neither a repository nor the remains of one.
 func Open(ctx context.Context, backend storage.Backend, passwords []string, opts Options) (*Repository, error) {
 	r := newRepository(backend, opts)
-	var err error
-	if r.config, err = r.loadConfig(ctx); err != nil {
+	var keys []keyFile
+	err := together(
+		func() (err error) { r.config, err = r.loadConfig(ctx); return err },
+		func() (err error) { keys, err = r.loadKeys(ctx); return err },
+	)
+	if err == nil && len(keys) == 0 { // Another process can have created the repository between the two reads.
+		keys, err = r.loadKeys(ctx)
+	}
+	if err != nil {
 		return nil, err
 	}
 	var c config
-	r.key, err = r.findKey(ctx, passwords, func(k *key) bool {
+	r.key, err = r.findKey(ctx, keys, passwords, func(k *key) bool {
 		plaintext, err := k.open(r.config)
 		return err == nil && json.Unmarshal(plaintext, &c) == nil
 	})
@@ -109,8 +118,12 @@ func Init(ctx context.Context, backend storage.Backend, passwords []string, opts
 		return nil, fmt.Errorf("%w: the password is empty", ErrWrongPassword)
 	}
 	r := newRepository(backend, opts)
+	keys, err := r.loadKeys(ctx)
+	if err != nil {
+		return nil, err
+	}
 	// Restic uses the first key that a password opens. The key of an interrupted Init must therefore be reused.
-	master, err := r.findKey(ctx, passwords[:1], func(*key) bool { return true })
+	master, err := r.findKey(ctx, keys, passwords[:1], func(*key) bool { return true })
 	created := ""
 	if errors.Is(err, ErrWrongPassword) || errors.Is(err, ErrDamaged) {
 		var data []byte
@@ -167,16 +180,14 @@ func (r *Repository) checkIdentity(ctx context.Context) error {
 	return err
 }
 
-// findKey returns the first master key that one of the passwords opens and that fits.
-func (r *Repository) findKey(ctx context.Context, passwords []string, fits func(*key) bool) (*key, error) {
+// loadKeys returns the key files that are intact.
+func (r *Repository) loadKeys(ctx context.Context) (keys []keyFile, _ error) {
 	files, err := r.list(ctx, keysDir)
 	if err != nil {
 		return nil, err
 	}
-	failure := fmt.Errorf("%w: it has no readable file in %s", ErrDamaged, keysDir)
-	var candidates []keyFile
 	for _, id := range sortedIDs(files)[:min(len(files), maxKeys)] {
-		data, err := r.backend.Load(ctx, fileName(keysDir, id), 0, maxSmallFileSize)
+		data, err := r.loadFile(ctx, keysDir, id, maxSmallFileSize)
 		if err != nil && !errors.Is(err, storage.ErrNotFound) {
 			return nil, err
 		}
@@ -184,16 +195,26 @@ func (r *Repository) findKey(ctx context.Context, passwords []string, fits func(
 			r.brokenKeys = append(r.brokenKeys, id)
 		}
 		if f, err := parseKeyFile(data); err == nil && format.Hash(data) == id {
-			candidates, failure = append(candidates, f), ErrWrongPassword
+			keys = append(keys, f)
 		}
 	}
-	for _, password := range passwords {
-		for _, f := range candidates {
+	return keys, nil
+}
+
+// findKey returns the first master key that one of the passwords opens and that fits.
+func (r *Repository) findKey(ctx context.Context, keys []keyFile, passwords []string, fits func(*key) bool) (*key, error) {
+	if len(keys) == 0 {
+		return nil, fmt.Errorf("%w: it has no readable file in %s", ErrDamaged, keysDir)
+	}
+	failure := ErrWrongPassword
+	for i, password := range passwords {
+		for _, f := range keys {
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
 			if master, err := f.unlock(password); err == nil {
 				if fits(master) {
+					r.password = i
 					return master, nil
 				}
 				failure = fmt.Errorf("%w: the password opens a key, but that key does not open the file %s", ErrDamaged, configFile)
@@ -202,6 +223,9 @@ func (r *Repository) findKey(ctx context.Context, passwords []string, fits func(
 	}
 	return nil, failure
 }
+
+// PasswordIndex returns the position of the repository's password among those that Open has received.
+func (r *Repository) PasswordIndex() int { return r.password }
 
 // Size returns the bytes that the repository's packs occupy, which is what the limit of Begin applies to.
 func (r *Repository) Size(ctx context.Context) (int64, error) {

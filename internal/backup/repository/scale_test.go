@@ -86,7 +86,8 @@ func TestLargeBackupWritesFewIndexFiles(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, w.Has(format.DataBlob, id))
 	}
-	require.Len(t, f.names(indexDir), 5)
+	require.NoError(t, w.awaitUploads(ctx, 0))
+	require.LessOrEqual(t, len(f.names(indexDir)), 5)
 	cancel()
 	_, err = fillPack(ctx, w, 31)
 	require.ErrorIs(t, err, context.Canceled)

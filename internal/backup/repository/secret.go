@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
@@ -52,16 +51,14 @@ func (w *Writer) SaveSecret(ctx context.Context, data map[string][]byte) (format
 	return id, r.backend.Save(ctx, fileName(secretsDir, id), r.key.seal(nil, plaintext))
 }
 
-// removeSecrets removes the versions that only expired snapshots name, or none.
-func (p *pruner) removeSecrets(ctx context.Context, list Snapshots, expired []format.ID) error {
+// removeSecrets removes the versions that no kept snapshot names.
+func (p *pruner) removeSecrets(ctx context.Context, kept Snapshots) error {
 	unused, err := p.repo.list(ctx, secretsDir)
 	if err != nil {
 		return err
 	}
-	for _, s := range list {
-		if !slices.Contains(expired, s.ID) {
-			delete(unused, s.Secret)
-		}
+	for _, s := range kept {
+		delete(unused, s.Secret)
 	}
 	return p.remove(ctx, secretsDir, sortedIDs(unused))
 }

@@ -66,6 +66,7 @@ func (w *Writer) completeTree(ctx context.Context, id format.ID, depth int, sour
 	if err != nil {
 		return err
 	}
+	r.ExpectTrees(subtrees)
 	for _, subtree := range subtrees {
 		if err := w.completeTree(ctx, subtree, depth+1, source); err != nil {
 			return err
@@ -141,12 +142,13 @@ func (r *Repository) Copy(ctx context.Context, src *Repository, s Snapshot, maxS
 	}
 	defer func() { _ = w.Close(ctx) }()
 	var copied int64
-	err = w.completeTree(ctx, s.Tree, 0, func(ctx context.Context, typ format.BlobType, id format.ID) ([]byte, error) {
-		data, err := src.LoadBlob(ctx, typ, id)
-		if copied += int64(len(data)); err == nil && progress != nil {
+	err = src.readBlobs(ctx, s.Tree, func(chunk handle) bool { return !w.Has(chunk.typ, chunk.id) }, func(typ format.BlobType, data []byte) error {
+		if typ == format.DataBlob && progress != nil {
+			copied += int64(len(data))
 			progress(copied)
 		}
-		return data, err
+		_, err := w.SaveBlob(ctx, typ, data)
+		return err
 	})
 	if err != nil {
 		return Snapshot{}, err

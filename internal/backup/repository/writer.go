@@ -22,8 +22,10 @@ type Writer struct {
 	// size includes the buffers. A maxSize of 0 means no limit.
 	size, maxSize int64
 	// buffers has one element for each blob type, because a pack must not mix chunks and trees.
-	buffers  [2]packBuffer
-	buffered map[handle]entry
+	buffers [2]packBuffer
+	// uploads has the oldest upload first, and buffered contains the blobs of both the buffers and the uploads.
+	uploads  []*upload
+	buffered map[handle]bufferedBlob
 	// unindexed contains the written packs that no index file lists yet, and indexed counts the other written packs.
 	unindexed *index
 	indexed   int
@@ -32,6 +34,12 @@ type Writer struct {
 	compacts bool
 	// err is the first failure to write, or errClosed. The Writer accepts no blob afterwards.
 	err error
+}
+
+type bufferedBlob struct {
+	entry
+	// upload is nil while the blob is in a buffer.
+	upload *upload
 }
 
 // Begin starts a backup. SaveBlob refuses to grow the repository beyond maxSize bytes, unless maxSize is 0. Begin returns
@@ -48,13 +56,14 @@ func (r *Repository) begin(ctx context.Context, mode lockMode, maxSize int64) (*
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{repo: r, lock: l, maxSize: maxSize, buffered: map[handle]entry{}, unindexed: newIndex(), batch: &batch{}}
+	w := &Writer{repo: r, lock: l, maxSize: maxSize, buffered: map[handle]bufferedBlob{}, unindexed: newIndex(), batch: &batch{}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reads = readCache{}
-	if mode != backupLock {
+	if mode != backupLock && r.cache != nil {
 		// Maintenance must see the stored files, which can have been damaged since they were cached.
-		r.index, r.snapshots = newIndex(), nil
+		r.index, r.snapshots, r.cache = newIndex(), nil, nil
+		r.listed.Clear()
 	}
 	if err = r.survey(ctx); err == nil && l.overrode {
 		err = w.mergeIndex(ctx, sortedIDs(r.index.files), nil)
@@ -79,6 +88,7 @@ func (w *Writer) Close(ctx context.Context) error {
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	// The written packs are indexed first, because writing the buffers can fail or take too long.
+	_ = w.awaitUploads(cleanup, len(w.uploads)) // A failure only leaves more for the next backup to send.
 	err := w.indexPacks(cleanup)
 	if err == nil && w.err == nil {
 		if err = w.flush(cleanup); err == nil && w.compacts {
@@ -88,14 +98,15 @@ func (w *Writer) Close(ctx context.Context) error {
 	if err == nil {
 		err = w.removeBrokenIndex(cleanup)
 	}
-	w.unindexed = newIndex()
 	w.fail(errClosed)
+	w.unindexed = newIndex()
 	w.repo.reads = readCache{}
 	return errors.Join(err, w.lock.release(ctx))
 }
 
-// fail discards the buffers.
+// fail ends the uploads, and discards the buffers.
 func (w *Writer) fail(err error) {
+	w.abortUploads()
 	w.err, w.buffers, w.buffered, w.batch = err, [2]packBuffer{}, nil, &batch{}
 }
 
@@ -159,34 +170,22 @@ func (w *Writer) add(ctx context.Context, h handle, data []byte) error {
 		return fmt.Errorf("%w: it has reached the limit of %d chunks and directories", ErrFull, maxBlobs)
 	}
 	w.size += size
-	b.data, b.entries, w.buffered[h] = w.repo.key.seal(b.data, data), append(b.entries, e), e
+	b.data, b.entries, w.buffered[h] = w.repo.key.seal(b.data, data), append(b.entries, e), bufferedBlob{entry: e}
 	if !b.full() {
 		return nil
 	}
-	if err := w.writePack(ctx, b); err != nil {
+	if err := w.startUpload(ctx, b); err != nil {
+		return err
+	}
+	b.data = make([]byte, 0, packSize+2*format.ChunkSize)
+	// The concurrency starts at one, so that a link which often breaks still completes some packs.
+	if err := w.awaitUploads(ctx, min(2*w.indexed, maxUploads)); err != nil {
 		return err
 	}
 	// The interval doubles up to its limit, so a crash loses at most half of the written packs.
 	if len(w.unindexed.packs) >= min(w.indexed, maxUnindexedPacks) {
 		return w.indexPacks(ctx)
 	}
-	return nil
-}
-
-func (w *Writer) writePack(ctx context.Context, b *packBuffer) error {
-	if len(b.entries) == 0 {
-		return nil
-	}
-	p, data := b.finish(w.repo.key)
-	if err := w.repo.backend.Save(ctx, fileName(dataDir, p.id), data); err != nil {
-		w.fail(err)
-		return err
-	}
-	w.unindexed.addPack(p)
-	for _, e := range p.entries {
-		delete(w.buffered, e.handle)
-	}
-	*b = packBuffer{data: data[:0]}
 	return nil
 }
 
@@ -209,9 +208,12 @@ func (w *Writer) flush(ctx context.Context) error {
 		return w.err
 	}
 	for i := range w.buffers {
-		if err := w.writePack(ctx, &w.buffers[i]); err != nil {
+		if err := w.startUpload(ctx, &w.buffers[i]); err != nil {
 			return err
 		}
+	}
+	if err := w.awaitUploads(ctx, 0); err != nil {
+		return err
 	}
 	if err := w.indexPacks(ctx); err != nil {
 		return err
@@ -225,7 +227,11 @@ func (w *Writer) LoadBlob(ctx context.Context, typ format.BlobType, id format.ID
 	w.repo.mu.Lock()
 	defer w.repo.mu.Unlock()
 	if e, ok := w.buffered[handle{id, typ}]; ok {
-		return w.repo.key.openBlob(e, w.buffers[typ].data[e.offset:e.end()])
+		data := w.buffers[typ].data
+		if e.upload != nil {
+			data = e.upload.data
+		}
+		return w.repo.key.openBlob(e.entry, data[e.offset:e.end()])
 	}
 	if l, ok := w.unindexed.usable(handle{id, typ}); ok {
 		return w.repo.loadCopy(ctx, l)
@@ -233,15 +239,12 @@ func (w *Writer) LoadBlob(ctx context.Context, typ format.BlobType, id format.ID
 	return w.repo.loadBlob(ctx, handle{id, typ})
 }
 
-// remove removes files, and verifies the lock before each removal.
+// remove removes files concurrently, and verifies the lock before each removal.
 func (w *Writer) remove(ctx context.Context, dir string, ids []format.ID) error {
-	for _, id := range ids {
+	return forEach(ctx, ids, nil, func(ctx context.Context, i int) error {
 		if err := w.lock.verify(ctx); err != nil {
 			return err
 		}
-		if err := w.repo.backend.Remove(ctx, fileName(dir, id)); err != nil {
-			return err
-		}
-	}
-	return nil
+		return w.repo.backend.Remove(ctx, fileName(dir, ids[i]))
+	})
 }

@@ -180,11 +180,42 @@ func (d directory) Load(ctx context.Context, name string, offset, length int64) 
 	return data, nil
 }
 
-func (d directory) List(ctx context.Context, dir string) ([]File, error) {
-	top, err := d.resolve(ctx, dir)
+// resolveDir is like resolve, but also accepts the root.
+func (d directory) resolveDir(ctx context.Context, dir string) (string, error) {
 	if dir == "." {
-		top, err = d.root, d.checkRoot()
+		return d.root, d.checkRoot()
 	}
+	return d.resolve(ctx, dir)
+}
+
+func (d directory) Children(ctx context.Context, dir string) (names []string, _ error) {
+	top, err := d.resolveDir(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir(top)
+	if err != nil {
+		return nil, d.checkAbsent(top, err)
+	}
+	for _, entry := range entries {
+		file := filepath.Join(top, entry.Name())
+		switch info, err := os.Stat(file); {
+		case checkName(entry.Name()) != nil || strings.HasPrefix(entry.Name(), temporaryPrefix) || entry.Name() == "lost+found":
+		case err != nil:
+			if err := d.checkAbsent(file, err); err != nil {
+				return nil, err
+			}
+		case info.IsDir():
+			names = append(names, entry.Name()+"/")
+		default:
+			names = append(names, entry.Name())
+		}
+	}
+	return names, nil
+}
+
+func (d directory) List(ctx context.Context, dir string) ([]File, error) {
+	top, err := d.resolveDir(ctx, dir)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@ package storage
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
+	"sync"
 
 	"socialweb.computer/infra-apiserver/internal/util/units"
 )
@@ -26,7 +26,11 @@ type allowanceKey struct{}
 // allowance is what one backup may write before it measures the location again.
 type allowance struct {
 	urgent bool
-	bytes  atomic.Int64
+	// saving counts the packs that a measurement would miss.
+	saving sync.WaitGroup
+
+	mu    sync.Mutex
+	bytes int64
 }
 
 // WithQuota returns the context for one backup. An urgent backup may fill the location to twice its quota.
@@ -36,12 +40,27 @@ func WithQuota(ctx context.Context, urgent bool) context.Context {
 
 func (q quota) Save(ctx context.Context, name string, data []byte) error {
 	a, limited := ctx.Value(allowanceKey{}).(*allowance)
-	if size := int64(len(data)); limited && isPack(name) && a.bytes.Add(-size) < 0 {
+	if limited && isPack(name) {
+		if err := q.admit(ctx, a, int64(len(data))); err != nil {
+			return err
+		}
+		defer a.saving.Done()
+	}
+	return q.Backend.Save(ctx, name, data)
+}
+
+// admit deducts a pack from the allowance, and adds it to a.saving.
+func (q quota) admit(ctx context.Context, a *allowance, size int64) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.bytes -= size; a.bytes < 0 {
+		a.saving.Wait()
 		if err := q.renew(ctx, a, size); err != nil {
 			return err
 		}
 	}
-	return q.Backend.Save(ctx, name, data)
+	a.saving.Add(1)
+	return nil
 }
 
 // renew measures the location, and returns an error unless it has room for size more bytes.
@@ -60,6 +79,6 @@ func (q quota) renew(ctx context.Context, a *allowance, size int64) error {
 		return unavailable(fmt.Errorf("%w: the backup would exceed the workspace's limit of %s; back up less data, lower data.keepDays, "+
 			"or ask an administrator to remove old backups or raise --workspace-max-backup-bytes", ErrNoSpace, units.FormatSize(q.limit)))
 	}
-	a.bytes.Store(min(q.limit-size, q.limit/quotaSteps))
+	a.bytes = min(q.limit-size, q.limit/quotaSteps)
 	return nil
 }

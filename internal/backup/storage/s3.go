@@ -15,18 +15,12 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
-)
-
-const (
-	// operationTimeout limits an operation that makes progress, including its retries.
-	operationTimeout = 10 * time.Minute
-	attempts         = 3
 )
 
 // S3Config describes a location in an S3 bucket. Nothing is read from the environment.
@@ -73,7 +67,7 @@ func NewS3(c S3Config) (Backend, error) {
 	}
 	client, err := minio.NewCore(u.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(id, secret, ""), Secure: u.Scheme == "https", Region: region,
-		Transport: newTransport(c), MaxRetries: attempts,
+		Transport: newTransport(c), MaxRetries: quickRetries,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: the url has the invalid host %.100q", ErrInvalidLocation, u.Host)
@@ -132,7 +126,7 @@ func parseS3URL(raw string) (u *url.URL, bucket, prefix string, err error) {
 
 // fail describes an error without the server's message, which is untrusted and can repeat a key.
 func (s *s3) fail(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
+	if ctx.Err() != nil && statusOf(err) == 0 {
 		return unavailable(ctx.Err())
 	}
 	response := minio.ToErrorResponse(err)
@@ -156,6 +150,8 @@ func (s *s3) fail(ctx context.Context, err error) error {
 		answer += "; correct this machine's clock"
 	case response.StatusCode == http.StatusForbidden || response.StatusCode == http.StatusUnauthorized:
 		answer += fmt.Sprintf("; check the keys, and their permissions for the bucket %q", s.bucket)
+	case isTemporary(response.StatusCode):
+		answer += "; wait until the server works again"
 	case response.StatusCode < http.StatusInternalServerError:
 		answer += "; check the url and the region"
 	}
@@ -180,8 +176,6 @@ func (s *s3) put(ctx context.Context, name string, data []byte, exclusive bool) 
 	if err := checkName(name); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
-	defer cancel()
 	// The request signs the whole body, because not every server supports signed chunks.
 	opts := minio.PutObjectOptions{DisableContentSha256: true}
 	if exclusive {
@@ -189,9 +183,13 @@ func (s *s3) put(ctx context.Context, name string, data []byte, exclusive bool) 
 	}
 	md5Sum, shaSum := md5.Sum(data), sha256.Sum256(data) //nolint:gosec // S3 uses MD5 to detect a corrupted upload.
 	// The HTTP transport can still read the body after a failed request has returned, so the body is a copy.
-	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(bytes.Clone(data)), int64(len(data)),
-		base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(shaSum[:]), opts)
-	switch status := minio.ToErrorResponse(err).StatusCode; {
+	body := bytes.Clone(data)
+	err := retry(ctx, func(ctx context.Context) error {
+		_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(body), int64(len(body)),
+			base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(shaSum[:]), opts)
+		return err
+	})
+	switch status := statusOf(err); {
 	case err == nil:
 		return nil
 	case exclusive && status == http.StatusPreconditionFailed:
@@ -206,11 +204,11 @@ func (s *s3) Load(ctx context.Context, name string, offset, length int64) ([]byt
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
-	defer cancel()
-	var opts minio.GetObjectOptions
-	opts.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+max(length, 1)-1))
-	body, info, header, err := s.client.GetObject(ctx, s.bucket, s.prefix+name, opts)
+	var data []byte
+	err := retry(ctx, func(ctx context.Context) (err error) {
+		data, err = s.get(ctx, name, offset, length)
+		return err
+	})
 	switch response := minio.ToErrorResponse(err); {
 	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return nil, nil
@@ -223,43 +221,68 @@ func (s *s3) Load(ctx context.Context, name string, offset, length int64) ([]byt
 	case err != nil:
 		return nil, s.fail(ctx, err)
 	}
+	return data, nil
+}
+
+func (s *s3) get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	var opts minio.GetObjectOptions
+	opts.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+max(length, 1)-1))
+	body, info, header, err := s.client.GetObject(ctx, s.bucket, s.prefix+name, opts)
+	if err != nil {
+		return nil, err
+	}
 	defer func() { _ = body.Close() }()
 	if offset > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", offset)) {
-		return nil, s.fail(ctx, errors.New("the server ignored the requested range"))
+		return nil, errors.New("the server ignored the requested range")
 	}
 	buffer := bytes.NewBuffer(make([]byte, 0, max(0, min(length, info.Size))+bytes.MinRead))
-	if _, err := buffer.ReadFrom(io.LimitReader(body, length)); err != nil {
-		return nil, s.fail(ctx, err)
-	}
-	return buffer.Bytes(), nil
+	_, err = buffer.ReadFrom(io.LimitReader(body, length))
+	return buffer.Bytes(), err
 }
 
 func (s *s3) List(ctx context.Context, dir string) ([]File, error) {
-	prefix := s.prefix
+	files, err := s.list(ctx, dir, true)
+	return slices.DeleteFunc(files, func(f File) bool { return strings.HasSuffix(f.Name, "/") }), err
+}
+
+func (s *s3) Children(ctx context.Context, dir string) (names []string, _ error) {
+	entries, err := s.list(ctx, dir, false)
+	for _, entry := range entries {
+		names = append(names, entry.Name)
+	}
+	return names, err
+}
+
+// list also returns directories, whose names end with a slash.
+func (s *s3) list(ctx context.Context, dir string, recursive bool) (files []File, _ error) {
+	prefix, limit := s.prefix, maxChildren
+	if recursive {
+		limit = maxFiles
+	}
 	if dir != "." {
 		if err := checkName(dir); err != nil {
 			return nil, err
 		}
 		prefix += dir + "/"
 	}
-	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
-	defer cancel()
-	var files []File
 	seen := 0
-	for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
-		if object.Err != nil {
-			return nil, s.fail(ctx, object.Err)
+	err := retry(ctx, func(ctx context.Context) error {
+		files, seen = nil, 0
+		for object := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: recursive}) {
+			if seen++; object.Err != nil || seen > limit {
+				return object.Err
+			}
+			if name, ok := strings.CutPrefix(object.Key, prefix); ok && len(name) <= maxNameLength && checkName(strings.TrimSuffix(name, "/")) == nil {
+				files = append(files, File{Name: strings.Clone(name), Size: max(0, object.Size), ModTime: object.LastModified.UTC(), ETag: fmt.Sprintf("%.64s", object.ETag)})
+			}
 		}
-		if seen++; seen > maxFiles {
-			return nil, unavailable(errTooManyFiles)
-		}
-		if name, ok := strings.CutPrefix(object.Key, prefix); ok && len(name) <= maxNameLength && checkName(name) == nil {
-			files = append(files, File{Name: strings.Clone(name), Size: max(0, object.Size), ModTime: object.LastModified.UTC(), ETag: fmt.Sprintf("%.64s", object.ETag)})
-		}
-	}
-	// The iterator ends without an error if the context ends.
-	if err := ctx.Err(); err != nil {
-		return nil, unavailable(err)
+		return ctx.Err() // The iterator ends without an error if the context ends.
+	})
+	switch {
+	case err != nil:
+		return nil, s.fail(ctx, err)
+	case seen > limit:
+		return nil, unavailable(fmt.Errorf("%.100q has more than %d entries; use a prefix that contains only backups", prefix, limit))
 	}
 	return files, nil
 }
@@ -268,9 +291,9 @@ func (s *s3) Remove(ctx context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
-	defer cancel()
-	err := s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	err := retry(ctx, func(ctx context.Context) error {
+		return s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	})
 	if err == nil {
 		return nil
 	}

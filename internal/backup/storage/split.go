@@ -30,7 +30,7 @@ func (s *split) with(ctx context.Context, name string, use func(Backend) error) 
 		if location = s.current; len(snapshots) > 0 {
 			location = s.earlier
 		}
-		s.chosen.Store(repository, location)
+		location, _ = s.chosen.LoadOrStore(repository, location)
 	}
 	return use(location.(Backend))
 }
@@ -55,22 +55,39 @@ func (s *split) Load(ctx context.Context, name string, offset, length int64) (da
 	return data, err
 }
 
+// withAll calls use with each location that can have files below dir. The repositories of one Infra can be in both.
+func (s *split) withAll(ctx context.Context, dir string, use func(Backend) error) error {
+	if strings.Contains(dir, "/") {
+		return s.with(ctx, dir, use)
+	}
+	if err := use(s.earlier); err != nil {
+		return err
+	}
+	return use(s.current)
+}
+
 func (s *split) List(ctx context.Context, dir string) (files []File, err error) {
-	list := func(b Backend) error {
+	err = s.withAll(ctx, dir, func(b Backend) error {
 		found, err := b.List(ctx, dir)
 		files = append(files, found...)
 		return err
-	}
-	if strings.Contains(dir, "/") {
-		err = s.with(ctx, dir, list)
-		return files, err
-	}
-	// The repositories of one Infra can be in both locations.
-	for _, b := range []Backend{s.earlier, s.current} {
-		if err := list(b); err != nil {
-			return nil, err
-		}
+	})
+	if err != nil {
+		return nil, err
 	}
 	slices.SortStableFunc(files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	return slices.CompactFunc(files, func(a, b File) bool { return a.Name == b.Name }), nil
+}
+
+func (s *split) Children(ctx context.Context, dir string) (names []string, err error) {
+	err = s.withAll(ctx, dir, func(b Backend) error {
+		found, err := b.Children(ctx, dir)
+		names = append(names, found...)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
 }

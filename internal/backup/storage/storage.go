@@ -23,6 +23,8 @@ type Backend interface {
 	// List returns the files below dir, including those in subdirectories. If dir does not exist, the list is empty.
 	// The name "." lists all files.
 	List(ctx context.Context, dir string) ([]File, error)
+	// Children is like List, but returns only the names of the entries directly in dir. A directory's name ends with a slash.
+	Children(ctx context.Context, dir string) ([]string, error)
 	// Remove deletes a file durably. It succeeds if the file does not exist.
 	Remove(ctx context.Context, name string) error
 }
@@ -39,10 +41,10 @@ type File struct {
 }
 
 // MaxConcurrentLoads is the number of calls for which a Backend keeps its connections open.
-const MaxConcurrentLoads = 16
+const MaxConcurrentLoads = 32
 
-// maxFiles limits the length of a list.
-const maxFiles = 1 << 20
+// maxFiles limits the result of List, and maxChildren that of Children in a bucket.
+const maxFiles, maxChildren = 1 << 20, 1 << 16
 
 var errTooManyFiles = fmt.Errorf("a directory has more than %d files", maxFiles)
 
@@ -76,10 +78,18 @@ func (s sub) Load(ctx context.Context, name string, offset, length int64) ([]byt
 }
 
 func (s sub) List(ctx context.Context, dir string) ([]File, error) {
-	if dir == "." && s.prefix != "./" {
-		return s.parent.List(ctx, strings.TrimSuffix(s.prefix, "/"))
+	return s.parent.List(ctx, s.dir(dir))
+}
+
+func (s sub) Children(ctx context.Context, dir string) ([]string, error) {
+	return s.parent.Children(ctx, s.dir(dir))
+}
+
+func (s sub) dir(name string) string {
+	if name == "." && s.prefix != "./" {
+		return strings.TrimSuffix(s.prefix, "/")
 	}
-	return s.parent.List(ctx, s.prefix+dir)
+	return s.prefix + name
 }
 
 func (s sub) Remove(ctx context.Context, name string) error {

@@ -45,6 +45,11 @@ func testBackend(t *testing.T, root Backend) {
 	require.NoError(t, b.Save(ctx, "index/empty", nil))
 	require.NoError(t, b.Save(ctx, "index2/other", []byte("other")))
 	require.Equal(t, map[string]int64{"a/b": 6, "empty": 0}, sizes("index"))
+	for dir, want := range map[string][]string{".": {"config", "index/", "index2/"}, "index": {"a/", "empty"}, "absent": nil} {
+		names, err := b.Children(ctx, dir)
+		require.NoError(t, err)
+		require.ElementsMatch(t, want, names)
+	}
 	data, err := b.Load(ctx, "index/empty", 0, 1)
 	require.NoError(t, err)
 	require.Empty(t, data)
@@ -70,7 +75,8 @@ func requireAllFail(ctx context.Context, t *testing.T, b Backend, want error) []
 	t.Helper()
 	_, loadErr := b.Load(ctx, "config", 0, 10)
 	_, listErr := b.List(ctx, "snapshots")
-	errs := []error{loadErr, listErr, b.Create(ctx, "config", []byte("a")), b.Save(ctx, "locks/a", []byte("a")), b.Remove(ctx, "locks/a")}
+	_, childrenErr := b.Children(ctx, "web")
+	errs := []error{loadErr, listErr, childrenErr, b.Create(ctx, "config", []byte("a")), b.Save(ctx, "locks/a", []byte("a")), b.Remove(ctx, "locks/a")}
 	for i, err := range errs {
 		require.ErrorIs(t, err, want, "method %d", i)
 		require.NotErrorIs(t, err, ErrNotFound, "method %d", i)

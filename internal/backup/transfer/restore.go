@@ -49,7 +49,7 @@ func (s *Session) Restore(ctx context.Context, source Source, o RestoreOptions) 
 	out.allowed.compact()
 	out.limit = 2 * (v.size + v.metadata)
 	result, err := s.run(ctx, wire.Request{Operation: wire.Restore, Paths: o.Paths, Exclude: o.Exclude, Root: o.Tree},
-		handler{frame: out.handle, progress: o.Progress, size: v.size})
+		handler{frame: out.handle, preview: out.preview, progress: o.Progress, size: v.size})
 	if err != nil {
 		return RestoreResult{}, err
 	}
@@ -76,7 +76,7 @@ func (s *sender) handle(ctx context.Context, f wire.Frame) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
-	s.prefetch(ctx, refs)
+	expectTrees(s.source, s.allowedOf(refs, format.TreeBlob))
 	for _, ref := range refs {
 		if !s.allowed.contains(ref.ID) {
 			return fmt.Errorf("%w: it asked for a blob that is not part of the backup", ErrProtocol)
@@ -96,23 +96,21 @@ func (s *sender) handle(ctx context.Context, f wire.Frame) error {
 	return s.session.wait(s.session.out.Flush)
 }
 
-// prefetcher is a Source that reads less if it knows the next chunks.
-type prefetcher interface {
-	Prefetch(ctx context.Context, chunks []format.ID)
+// preview tells the source which chunks the guest has asked for, while handle still sends earlier ones.
+func (s *sender) preview(f wire.Frame) {
+	if source, ok := s.source.(interface{ Expect(chunks []format.ID) }); ok && f.Kind == wire.KindWant {
+		refs, _ := f.Refs() // handle reports a malformed frame.
+		source.Expect(s.allowedOf(refs, format.DataBlob))
+	}
 }
 
-func (s *sender) prefetch(ctx context.Context, refs []wire.Ref) {
-	source, ok := s.source.(prefetcher)
-	if !ok {
-		return
-	}
-	var chunks []format.ID
+func (s *sender) allowedOf(refs []wire.Ref, t format.BlobType) (ids []format.ID) {
 	for _, ref := range refs {
-		if ref.Type == format.DataBlob && s.allowed.contains(ref.ID) {
-			chunks = append(chunks, ref.ID)
+		if ref.Type == t && s.allowed.contains(ref.ID) {
+			ids = append(ids, ref.ID)
 		}
 	}
-	source.Prefetch(ctx, chunks)
+	return ids
 }
 
 // idSet is a set of IDs that needs 16 bytes for each. A guest cannot find a second blob whose hash

@@ -101,7 +101,9 @@ type Progress func(bytes, total int64)
 
 // handler contains the parts of an exchange that depend on the operation.
 type handler struct {
-	frame    func(context.Context, wire.Frame) error
+	frame func(context.Context, wire.Frame) error
+	// preview is optional. It receives each frame in another goroutine, before the function frame does.
+	preview  func(wire.Frame)
 	progress Progress
 	// size is the most data that the guest may have to read, in bytes.
 	size int64
@@ -114,7 +116,13 @@ func (s *Session) run(ctx context.Context, request wire.Request, h handler) (wir
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	s.maxReserve = scanTime + time.Duration(h.size/slowestDisk)*time.Second
 	s.remaining, s.reserve, s.work = stallTimeout, s.maxReserve, 0
-	result, err := s.exchange(ctx, request, h)
+	read := s.in.Read
+	if h.preview != nil {
+		var stop func()
+		read, stop = s.readAhead(h.preview)
+		defer stop()
+	}
+	result, err := s.exchange(ctx, request, read, h)
 	if err != nil {
 		_ = s.Close() // the first error is the cause
 		if ctx.Err() != nil {
@@ -125,14 +133,14 @@ func (s *Session) run(ctx context.Context, request wire.Request, h handler) (wir
 	return result, nil
 }
 
-func (s *Session) exchange(ctx context.Context, request wire.Request, h handler) (wire.Result, error) {
+func (s *Session) exchange(ctx context.Context, request wire.Request, read func() (wire.Frame, error), h handler) (wire.Result, error) {
 	if err := s.wait(func() error { return s.out.Send(wire.KindRequest, request) }); err != nil {
 		return wire.Result{}, err
 	}
 	for ctx.Err() == nil {
 		var f wire.Frame
 		err := s.wait(func() (err error) {
-			f, err = s.in.Read()
+			f, err = read()
 			return err
 		})
 		switch {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -215,4 +216,40 @@ func TestInvalidPaths(t *testing.T) {
 		require.ErrorContains(t, err, "path")
 		require.Zero(t, input.Len(), "the paths %q reached the guest", paths)
 	}
+}
+
+// expectingStore serves no chunk until all chunks have been announced.
+type expectingStore struct {
+	store
+	announced sync.WaitGroup
+}
+
+func (s *expectingStore) Expect(chunks []format.ID) { s.announced.Add(-len(chunks)) }
+
+func (s *expectingStore) LoadBlob(ctx context.Context, t format.BlobType, id format.ID) ([]byte, error) {
+	if t == format.DataBlob {
+		s.announced.Wait()
+	}
+	return s.store.LoadBlob(ctx, t, id)
+}
+
+// If the session reads a request only after it has answered the previous one, the test ends in a deadlock.
+func TestRestoreAnnouncesLaterRequestsWhileItWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old, source := &script{t: t}, &expectingStore{store: store{}}
+		root := old.app(old.file("a", "first"), old.file("b", "second"))
+		session, _ := replay(old.bytes())
+		_, err := session.Backup(t.Context(), source.store, options)
+		require.NoError(t, err)
+
+		next := &script{t: t}
+		for _, content := range []string{"first", "second"} {
+			next.add(wire.KindWant, wire.EncodeRefs([]wire.Ref{{ID: format.Hash([]byte(content))}}))
+			source.announced.Add(1)
+		}
+		next.add(wire.KindResult, resultFor(root))
+		session, _ = replay(next.bytes())
+		_, err = session.Restore(t.Context(), source, transfer.RestoreOptions{Tree: root, Paths: options.Paths})
+		require.NoError(t, err)
+	})
 }

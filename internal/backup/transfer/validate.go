@@ -52,6 +52,11 @@ type subtree struct {
 func (v *validator) tree(ctx context.Context, id format.ID, selection wire.Selection, path string, depth int) error {
 	// The nodes are garbage before the recursion, so only one directory is in memory at a time.
 	subtrees, err := v.directory(ctx, id, selection, path, depth)
+	ids := make([]format.ID, len(subtrees))
+	for i := range subtrees {
+		ids[i] = subtrees[i].id
+	}
+	expectTrees(v.source, ids)
 	for i := 0; err == nil && i < len(subtrees); i++ {
 		err = v.tree(ctx, subtrees[i].id, subtrees[i].selection, subtrees[i].path, depth+1)
 	}

@@ -17,6 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
+// repositoryDepth is the number of names in WORKSPACE/INFRA/CONTRACT.
+const repositoryDepth = 3
+
 // moveBackups copies the backups of an existing installation to the location of --backups. The function save writes the
 // new configuration. The source stays in use until the copy is complete, so the command can be repeated.
 func (s *setup) moveBackups(ctx context.Context, old *Config, save func() error) error {
@@ -74,7 +77,7 @@ func (s *setup) copyBackups(ctx context.Context, sources map[string]storage.Back
 	}
 	var jobs []job
 	for _, source := range slices.Sorted(maps.Keys(sources)) {
-		names, err := repository.List(ctx, sources[source])
+		names, err := repository.List(ctx, sources[source], repositoryDepth)
 		if err != nil {
 			return fmt.Errorf("%s cannot be read: %w", source, err)
 		}

@@ -146,7 +146,7 @@ func (l *backupLocation) test(ctx context.Context) error {
 	if err := errors.Join(err, l.Remove(ctx, name)); err != nil {
 		return err
 	}
-	found, err := repository.List(ctx, l)
+	found, err := repository.List(ctx, l, repositoryDepth)
 	l.hasBackups = len(found) > 0
 	return err
 }

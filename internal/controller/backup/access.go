@@ -35,11 +35,11 @@ func (p *pass) locate(ctx context.Context) (access, error) {
 		contractName(p.c), locationName(p.c), releaseTimeout.Minutes(), err)
 }
 
-// cache returns nil unless the task is a routine backup. Maintenance, restores and final backups verify
-// what the storage contains now.
+// cache returns nil if the task must verify what the storage contains now. That includes a release, after which no guest
+// can send lost data again.
 func (p *pass) cache() *repository.Cache {
-	if p.task == taskScheduledBackup || p.task == taskRequestedBackup {
-		return &p.downloads
+	if p.task == taskMaintain || p.task == taskReadBack || p.task == taskFinish {
+		return nil
 	}
-	return nil
+	return &p.downloads
 }

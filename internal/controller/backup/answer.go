@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +8,6 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -22,10 +20,10 @@ import (
 )
 
 const (
-	// A query verifies a backup for at most verifyTimeout, and reads at most verifiedBytes of its files' contents. The
-	// restore verifies the rest.
-	verifyTimeout = 15 * time.Second
-	verifiedBytes = 128 << 20
+	// verifiedBytes is how much of a backup's contents a query reads. The restore verifies the rest.
+	verifiedBytes = 32 << 20
+	// searchTimeout limits the search for an intact backup, which only adds advice to a failure.
+	searchTimeout = time.Minute
 	// activeArchive is the revision of a Compose project that its guest has started last.
 	activeArchive = project.Root + "/.state/active/" + project.KeyArchive
 )
@@ -45,9 +43,13 @@ func Answer(ctx context.Context, places Storage, workspace string, q recovery.Ba
 	case q.Contract != "":
 		return describeRepository(ctx, storage.Sub(location, v1alpha1.BackupRepository(q.Name, q.Contract)), slices.Concat(passwords, q.Passwords), q)
 	}
-	files, err := location.List(ctx, cmp.Or(q.Name, "."))
-	for _, f := range files {
-		if dir, ok := strings.CutSuffix(path.Join(q.Name, f.Name), "/config"); ok && v1alpha1.CheckBackupRepository(dir) == nil {
+	depth := repositoryDepth
+	if q.Name != "" {
+		location, depth = storage.Sub(location, q.Name), depth-1
+	}
+	found, err := repository.List(ctx, location, depth)
+	for _, name := range found {
+		if dir := path.Join(q.Name, name); v1alpha1.CheckBackupRepository(dir) == nil {
 			answer.Repositories = append(answer.Repositories, recovery.BackupQuery{Name: path.Dir(dir), Contract: path.Base(dir), Secret: q.Secret})
 		}
 	}
@@ -55,12 +57,7 @@ func Answer(ctx context.Context, places Storage, workspace string, q recovery.Ba
 }
 
 func describeRepository(ctx context.Context, backend storage.Backend, passwords []string, q recovery.BackupRequest) (answer recovery.BackupAnswer, err error) {
-	var repo *repository.Repository
-	err = repository.ErrWrongPassword
-	for i := 0; i < len(passwords) && errors.Is(err, repository.ErrWrongPassword); i++ {
-		answer.KeyIndex = i
-		repo, err = repository.Open(ctx, backend, passwords[i:i+1], repository.Options{})
-	}
+	repo, err := repository.Open(ctx, backend, passwords, repository.Options{})
 	switch {
 	case errors.Is(err, repository.ErrNotFound):
 		return answer, nil
@@ -69,6 +66,7 @@ func describeRepository(ctx context.Context, backend storage.Backend, passwords 
 	case err != nil:
 		return answer, err
 	}
+	answer.KeyIndex = repo.PasswordIndex()
 	snapshots, err := repo.Snapshots(ctx)
 	if err != nil {
 		return answer, err
@@ -105,20 +103,22 @@ func describeRepository(ctx context.Context, backend storage.Backend, passwords 
 
 // verify checks the backup that a new guest receives. For a damaged one, it names the newest intact backup.
 func verify(ctx context.Context, repo *repository.Repository, chosen repository.Snapshot, all repository.Snapshots) error {
-	limited, cancel := context.WithTimeout(ctx, verifyTimeout)
-	defer cancel()
-	check := func(s repository.Snapshot) (err error) {
+	check := func(ctx context.Context, s repository.Snapshot) error {
 		if !s.Secret.IsZero() {
-			_, err = repo.Secret(limited, s.Secret)
+			if _, err := repo.Secret(ctx, s.Secret); err != nil {
+				return err
+			}
 		}
-		return cmp.Or(err, repo.Verify(limited, s.Tree, verifiedBytes))
+		return repo.Verify(ctx, s.Tree, verifiedBytes)
 	}
-	err := check(chosen)
-	if err == nil || limited.Err() != nil {
-		return ctx.Err()
+	err := check(ctx, chosen)
+	if err == nil {
+		return nil
 	}
+	limited, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
 	for i := 0; i < len(all) && limited.Err() == nil && errors.Is(err, repository.ErrDamaged); i++ {
-		if s := all[i]; s.ID != chosen.ID && len(s.Paths) > 0 && check(s) == nil {
+		if s := all[i]; s.ID != chosen.ID && len(s.Paths) > 0 && check(limited, s) == nil {
 			return fmt.Errorf("backup %s: %w; the newest intact backup is %s from %s, which --from selects", chosen.ID.Short(), err, s.ID.Short(), timeText(s.Time))
 		}
 	}

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -239,8 +238,10 @@ func TestProgress(t *testing.T) {
 		return nil
 	}
 	var seen *v1alpha1.DataProgress
-	w.files.SetFault(func(teststorage.Op, string) error {
-		seen = cmp.Or(w.data("a").Progress, seen)
+	w.files.SetFault(func(op teststorage.Op, name string) error {
+		if op == teststorage.OpSave && strings.Contains(name, "/snapshots/") {
+			seen = w.data("a").Progress
+		}
 		return nil
 	})
 	w.change("a", annotate(v1alpha1.AnnotationBackup, "one"))

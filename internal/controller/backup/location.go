@@ -17,6 +17,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -34,6 +35,9 @@ const (
 )
 
 var secretKeys = []string{keyPassword, keyURL, keyAccessKeyID, keySecretAccessKey, keyRegion, keyCA}
+
+// repositoryDepth is the number of names in INFRA/CONTRACT.
+const repositoryDepth = 2
 
 // maxBuckets limits the S3 clients that are kept, with their connections.
 const maxBuckets = 256
@@ -127,8 +131,8 @@ func (l *locations) isEmpty(ctx context.Context, workspace string) (bool, error)
 		if err != nil {
 			return false, err
 		}
-		files, err := location.List(ctx, ".")
-		return len(files) == 0, err
+		found, err := repository.List(ctx, location, repositoryDepth)
+		return len(found) == 0, err
 	}
 	entries, err := os.ReadDir(filepath.Join(l.directory, url.PathEscape(workspace)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -38,7 +38,7 @@ func TestFullStorageIsPruned(t *testing.T) {
 			}
 			return nil
 		})
-		w.guests["a"].Files[dataPath] = noise(1, 200<<10)
+		w.guests["a"].Files[dataPath] = noise(1, 5<<20) // The first pack fills the storage.
 		for _, delay := range []time.Duration{time.Hour, time.Minute} {
 			w.wait(delay)
 			w.want("a", backedUp, v1alpha1.ReasonStorageUnavailable, "no space")

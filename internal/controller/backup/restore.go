@@ -192,7 +192,9 @@ func (p *pass) deliver(ctx context.Context, chosen choice, verify bool) (claim r
 	if err := p.copy(ctx, chosen); err != nil {
 		return claim, "", err
 	}
-	result, err := guest.Restore(ctx, p.repo, transfer.RestoreOptions{
+	source := p.repo.NewReader(ctx)
+	defer source.Close()
+	result, err := guest.Restore(ctx, source, transfer.RestoreOptions{
 		Tree: s.Tree, Paths: s.Paths, Exclude: p.c.Spec.Data.Exclude, Progress: p.progress(ctx, v1alpha1.OperationRestore),
 	})
 	if err != nil {

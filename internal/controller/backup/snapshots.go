@@ -64,7 +64,11 @@ func (p *pass) create(ctx context.Context) (err error) {
 // list reads the snapshots again. It leaves out the copies from other contracts, because a copy
 // becomes a backup of this contract only through a claim.
 func (p *pass) list(ctx context.Context) error {
-	all, err := p.repo.Snapshots(ctx)
+	read := p.repo.Snapshots
+	if p.task == taskRestore {
+		read = p.repo.SnapshotsAndIndex
+	}
+	all, err := read(ctx)
 	if err != nil {
 		return err
 	}

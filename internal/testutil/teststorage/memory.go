@@ -36,7 +36,8 @@ type Memory struct {
 func NewMemory() *Memory { return &Memory{} }
 
 // SetFault sets a function that runs before each operation. If it returns an error, the operation has no effect and
-// returns that error, wrapped in storage.ErrUnavailable. The function can use m. A nil function removes the fault.
+// returns that error, wrapped in storage.ErrUnavailable. The function can use m, and runs concurrently. A nil function
+// removes the fault.
 func (m *Memory) SetFault(fault func(op Op, name string) error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -125,6 +126,15 @@ func (m *Memory) List(ctx context.Context, dir string) (files []storage.File, er
 	})
 	slices.SortFunc(files, func(a, b storage.File) int { return strings.Compare(a.Name, b.Name) })
 	return files, err
+}
+
+// Children implements storage.Backend.
+func (m *Memory) Children(ctx context.Context, dir string) (names []string, _ error) {
+	files, err := m.List(ctx, dir)
+	for _, f := range files {
+		names = append(names, strings.SplitAfter(f.Name, "/")[0])
+	}
+	return slices.Compact(names), err
 }
 
 // Remove implements storage.Backend.
