@@ -57,10 +57,15 @@ func (dial SSHGuests) Open(ctx context.Context, c *v1alpha1.ComputeContract) (Gu
 	stream, err := conn.Data(ctx)
 	if err != nil {
 		_ = conn.Close() // the first error is the cause
-		return nil, err
+		return nil, afterLoginError{err}
 	}
 	return &sshGuest{Session: transfer.New(stream), conn: conn}, nil
 }
+
+// afterLoginError is a failure of Open in a guest that has accepted the login.
+type afterLoginError struct{ error }
+
+func (e afterLoginError) Unwrap() error { return e.error }
 
 type sshGuest struct {
 	*transfer.Session
@@ -127,13 +132,6 @@ func (g *sshGuest) Architecture(ctx context.Context) (string, error) {
 // Require implements Guest.
 func (g *sshGuest) Require(ctx context.Context, capability string) error {
 	return g.conn.Require(ctx, capability)
-}
-
-// FenceState implements Guest. It has a short timeout, because a move's downtime includes the call.
-func (g *sshGuest) FenceState(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, client.ErrUnreachable)
-	defer cancel()
-	return g.Session.FenceState(ctx)
 }
 
 // Close implements Guest.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -73,7 +74,8 @@ func (p *pass) waitForFinalBackup() error {
 
 // checkFence asks the predecessor whether the fence of its final backup still holds. If the fence was
 // lost, checkFence withdraws that backup, and the predecessor's reconcile takes another one. If the
-// predecessor does not answer, its final backup counts.
+// predecessor does not answer, its final backup counts. A predecessor that accepts the login can be
+// serving, so it must finish the check, which visits all of its files.
 func (p *pass) checkFence(ctx context.Context, before predecessor) error {
 	c := before.contract
 	if c == nil || before.ended || !compute.FenceConfirmed(c) { // The conditions GuestReachable and GuestStopped can be outdated.
@@ -81,6 +83,7 @@ func (p *pass) checkFence(ctx context.Context, before predecessor) error {
 	}
 	var fence string
 	guest, err := p.Guests.Open(ctx, c)
+	loggedIn := err == nil || errors.As(err, &afterLoginError{})
 	if err == nil {
 		fence, err = guest.FenceState(ctx)
 		_ = guest.Close() // the call has completed
@@ -88,7 +91,7 @@ func (p *pass) checkFence(ctx context.Context, before predecessor) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case isUnreachable(err):
+	case isUnreachable(err) && !loggedIn:
 		return nil
 	case err != nil:
 		return problemf(v1alpha1.ReasonRestoreFailed, "cannot confirm that the old guest is still stopped; release ComputeContract %s to continue without it: %v", c.Name, err)
