@@ -63,7 +63,7 @@ func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, ch
 		if !now.blocked || !last.blocked {
 			since = time.Now()
 		}
-		if last = now; now.blocked && time.Since(since) >= cmp.Or(c.blockedTimeout, blockedTimeout) {
+		if last = now; now.blocked && time.Since(since) >= cmp.Or(now.patience, c.blockedTimeout, blockedTimeout) {
 			return false, errors.New(now.Obstacle)
 		}
 		o.Report(now)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,6 +24,8 @@ type Progress struct {
 	Bytes, TotalBytes int64
 	// blocked is true if the obstacle requires the user's action.
 	ready, blocked bool
+	// patience replaces blockedTimeout for an obstacle that can end by itself.
+	patience time.Duration
 }
 
 // progressOf returns the progress of a deployment with one guest, or an error if its guest cannot become

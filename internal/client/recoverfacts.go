@@ -27,6 +27,8 @@ const (
 	probeTimeout = 5 * time.Second
 	// maxProbes limits how many guests are probed at once.
 	maxProbes = 32
+	// maxQueries limits how many repositories are read at once.
+	maxQueries = 8
 )
 
 // ErrWrongKey means that no known key opens any repository in the storage.
@@ -69,12 +71,31 @@ func (r *Rescue) Plan(ctx context.Context) (*recoverplan.Plan, error) {
 	if r.From != "" && (len(draft.Items) != 1 || !draft.Items[0].State.NewGuest()) {
 		return nil, errors.New("--from applies only to one contract that gets a new guest: name it as NAME or NAME/CONTRACT")
 	}
-	for i := range draft.Items {
-		if err := r.inspect(ctx, &draft.Items[i]); err != nil {
+	answers, errs := queryEach(draft.Items, func(item recoverplan.Item) (recovery.BackupAnswer, error) { return r.verify(ctx, &item) })
+	for i, err := range errs {
+		if err == nil {
+			err = r.prepareSecret(ctx, &draft.Items[i], answers[i].SealedSecret)
+		}
+		if err != nil {
 			return nil, unreadable(draft.Items[i].Ref, err)
 		}
 	}
 	return recoverplan.New(&r.facts, r.Options)
+}
+
+// queryEach runs one query for each item concurrently, and returns the results in order.
+func queryEach[T any](items []T, query func(T) (recovery.BackupAnswer, error)) ([]recovery.BackupAnswer, []error) {
+	answers, errs := make([]recovery.BackupAnswer, len(items)), make([]error, len(items))
+	var queries errgroup.Group
+	queries.SetLimit(maxQueries)
+	for i, item := range items {
+		queries.Go(func() error {
+			answers[i], errs[i] = query(item)
+			return nil
+		})
+	}
+	_ = queries.Wait() // Each query has its own error.
+	return answers, errs
 }
 
 func unreadable(ref recoverplan.Ref, err error) error {
@@ -99,10 +120,15 @@ func (r *Rescue) readBackups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var refs []recoverplan.Ref
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		ref := recoverplan.Ref{Name: stored[name].Name, Contract: stored[name].Contract}
-		answer, err := r.Client.Recovery().RequestBackups(ctx, r.request(ref))
-		switch {
+		refs = append(refs, recoverplan.Ref{Name: stored[name].Name, Contract: stored[name].Contract})
+	}
+	answers, errs := queryEach(refs, func(ref recoverplan.Ref) (recovery.BackupAnswer, error) {
+		return r.Client.Recovery().RequestBackups(ctx, r.request(ref))
+	})
+	for i, ref := range refs {
+		switch answer, err := answers[i], errs[i]; {
 		case apierrors.HasStatusCause(err, recovery.CauseWrongPassword):
 			r.facts.Backups = append(r.facts.Backups, recoverplan.Backup{Ref: ref, Locked: true})
 		case err != nil && r.Selects(ref):

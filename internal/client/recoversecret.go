@@ -20,23 +20,28 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// inspect verifies the backup for a new guest, and prepares the contract's Secret.
-func (r *Rescue) inspect(ctx context.Context, item *recoverplan.Item) (err error) {
-	if item.State != recoverplan.Adopted && !item.State.NewGuest() {
+// needsSecret reports whether the recovery provides the Secret of an item.
+func needsSecret(item *recoverplan.Item) bool {
+	return (item.State == recoverplan.Adopted || item.State.NewGuest()) && item.Secret() != nil
+}
+
+// verify verifies the backup for a new guest, and reads the contract's Secret.
+func (r *Rescue) verify(ctx context.Context, item *recoverplan.Item) (recovery.BackupAnswer, error) {
+	q := r.request(item.Ref)
+	q.From, q.Verify, q.ReadSecret = r.From, item.State.NewGuest(), needsSecret(item)
+	if item.Backup == nil || !q.Verify && !q.ReadSecret {
+		return recovery.BackupAnswer{}, nil
+	}
+	return r.Client.Recovery().RequestBackups(ctx, q)
+}
+
+// prepareSecret compares the Secret of a backup with the installation's, and remembers it if it must be created.
+func (r *Rescue) prepareSecret(ctx context.Context, item *recoverplan.Item, sealed []byte) error {
+	if !needsSecret(item) {
 		return nil
 	}
-	ref, q := item.Secret(), r.request(item.Ref)
-	q.From, q.Verify, q.ReadSecret = r.From, item.State.NewGuest(), ref != nil
-	var answer recovery.BackupAnswer
-	if item.Backup != nil && (q.Verify || q.ReadSecret) {
-		if answer, err = r.Client.Recovery().RequestBackups(ctx, q); err != nil {
-			return err
-		}
-	}
-	if ref == nil {
-		return nil
-	}
-	secret, err := r.openSecret(ctx, item, answer.SealedSecret)
+	ref := item.Secret()
+	secret, err := r.openSecret(ctx, item, sealed)
 	if err != nil {
 		return err
 	}

@@ -5,12 +5,14 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -113,6 +115,9 @@ func (r *Rescue) stage(ctx context.Context, ref recoverplan.Ref) error {
 	return nil
 }
 
+// storagePatience is how long a recovery waits for a storage that has failed since the plan has read it.
+const storagePatience = 2 * time.Minute
+
 // Await waits until a contract's guest has its data and passes its checks.
 func (r *Rescue) Await(ctx context.Context, ref recoverplan.Ref, o *DataOptions) error {
 	d, err := r.Client.Deployment(ctx, Target{Kind: Infras, Name: ref.Name})
@@ -126,6 +131,9 @@ func (r *Rescue) Await(ctx context.Context, ref recoverplan.Ref, o *DataOptions)
 		}
 		if progress.ready && !p.Deployment.HasGuest(ref.Contract) {
 			progress = Progress{Step: "Waiting for the controller"}
+		}
+		if p.current != nil && compute.Reason(p.current, v1alpha1.ConditionRestored) == v1alpha1.ReasonStorageUnavailable {
+			progress.patience = storagePatience
 		}
 		return progress, err
 	})

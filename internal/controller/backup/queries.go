@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 
@@ -19,41 +20,79 @@ import (
 const (
 	// queryPause is the pause after a request that has brought no query.
 	queryPause = 2 * time.Second
-	// queryTimeout leaves time to report a slow storage before the server gives up.
+	// queryTimeout applies only to an earlier client or server, which cannot wait longer. It leaves time to report the cause.
 	queryTimeout = recovery.BackupQueryTimeout - 5*time.Second
+	// heartbeatInterval is how often a running query tells its client to keep waiting.
+	heartbeatInterval = 5 * time.Second
+	// maxQueries limits the running queries of a workspace, because each can hold a repository's index.
+	maxQueries = 4
 )
 
-// answerQueries reads the storage for `kubectl infra backups` until ctx is canceled. Each workspace's
-// queries run one at a time, so that its slow storage delays no other workspace.
+// errSlowQuery is also the text of a heartbeat, which a server of an earlier release takes for the answer.
+var errSlowQuery = errors.New("the query takes longer than this plugin or API server can wait; upgrade both, and try again")
+
+// answerQueries reads the storage for `kubectl infra backups` until ctx is canceled. Each workspace has its
+// own limit, so that its slow storage delays no other workspace.
 func (c *Controller) answerQueries(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	turns := map[string]*sync.Mutex{}
+	limits := map[string]*semaphore.Weighted{}
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		for {
-			q := c.exchange(ctx, workspaces.Default, recovery.QueryExchange{AllWorkspaces: c.allWorkspaces})
+			q, _ := c.exchange(ctx, workspaces.Default, recovery.QueryExchange{AllWorkspaces: c.allWorkspaces})
 			if q == nil {
 				return
 			}
-			turn := cmp.Or(turns[q.Workspace], &sync.Mutex{})
-			turns[q.Workspace] = turn
-			running.Go(func() {
-				limited, cancel := context.WithTimeout(ctx, queryTimeout)
-				defer cancel()
-				turn.Lock()
-				defer turn.Unlock()
-				answer, err := Answer(limited, c.reconciler.Storage, q.Workspace, q.BackupRequest)
-				if err != nil {
-					answer = recovery.BackupAnswer{Error: fmt.Sprintf("%.1000s", err), WrongPassword: errors.Is(err, repository.ErrWrongPassword)}
+			limit := cmp.Or(limits[q.Workspace], semaphore.NewWeighted(maxQueries))
+			limits[q.Workspace] = limit
+			read := func(ctx context.Context) (recovery.BackupAnswer, error) {
+				if err := limit.Acquire(ctx, 1); err != nil {
+					return recovery.BackupAnswer{}, err
 				}
-				c.exchange(ctx, q.Workspace, recovery.QueryExchange{ID: q.ID, Answer: &answer})
-			})
+				defer limit.Release(1)
+				return Answer(ctx, c.reconciler.Storage, q.Workspace, q.BackupRequest)
+			}
+			reply := func(ctx context.Context, answer recovery.BackupAnswer) error {
+				_, err := c.exchange(ctx, q.Workspace, recovery.QueryExchange{ID: q.ID, Token: q.Token, Answer: &answer})
+				return err
+			}
+			running.Go(func() { runQuery(ctx, q, read, reply) })
 		}
 	}, queryPause)
 }
 
-// exchange only logs a failure, because the server tells the user that no answer has arrived.
-func (c *Controller) exchange(ctx context.Context, workspace string, x recovery.QueryExchange) (next *recovery.PendingQuery) {
+type replyFunc func(context.Context, recovery.BackupAnswer) error
+
+// runQuery has no deadline while the client waits. The storage limits each of its requests.
+func runQuery(ctx context.Context, q *recovery.PendingQuery, read func(context.Context) (recovery.BackupAnswer, error), reply replyFunc) {
+	work, cancel := context.WithCancelCause(ctx)
+	deadline := time.AfterFunc(queryTimeout, func() { cancel(errSlowQuery) })
+	defer deadline.Stop()
+	var heartbeats sync.WaitGroup
+	if q.Token != "" {
+		heartbeats.Go(func() {
+			_ = wait.PollUntilContextCancel(work, heartbeatInterval, false, func(context.Context) (bool, error) {
+				// The server refuses a heartbeat once the client has left.
+				if reply(ctx, recovery.BackupAnswer{Pending: q.ID, Error: errSlowQuery.Error()}) == nil {
+					deadline.Reset(queryTimeout)
+				}
+				return false, nil
+			})
+		})
+	}
+	answer, err := read(work)
+	if errors.Is(err, context.Canceled) {
+		err = cmp.Or(context.Cause(work), err)
+	}
+	cancel(nil)
+	heartbeats.Wait()
+	if err != nil {
+		answer = recovery.BackupAnswer{Error: fmt.Sprintf("%.1000s", err), WrongPassword: errors.Is(err, repository.ErrWrongPassword)}
+	}
+	_ = reply(ctx, answer) // The server tells the user that no answer has arrived.
+}
+
+func (c *Controller) exchange(ctx context.Context, workspace string, x recovery.QueryExchange) (next *recovery.PendingQuery, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*recovery.BackupQueryTimeout)
 	defer cancel()
 	client, err := c.api.contracts.Socialweb(workspace)
@@ -63,5 +102,5 @@ func (c *Controller) exchange(ctx context.Context, workspace string, x recovery.
 	if err != nil {
 		klog.FromContext(ctx).V(3).Info("Failed to receive or answer a query about backups", "err", err)
 	}
-	return next
+	return next, err
 }

@@ -2,6 +2,8 @@ package recovery
 
 import (
 	"context"
+	"crypto/rand"
+	"strconv"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,10 +22,18 @@ const (
 )
 
 const (
-	// BackupQueryTimeout is how long the server waits for an answer, or for a query.
+	// BackupQueryTimeout is how long the server waits for an answer or a heartbeat, or for a query.
 	BackupQueryTimeout = 25 * time.Second
 	// MaxAnsweredBackups limits the backups in an answer.
 	MaxAnsweredBackups = 2000
+)
+
+// These URL parameters of SubresourceBackupStorage let a query outlast one request. An earlier server ignores them.
+const (
+	// ParameterToken is a random value, with which a client accepts heartbeats. Only that client can resume the query.
+	ParameterToken = "token"
+	// ParameterResume is the value of BackupAnswer.Pending.
+	ParameterResume = "resume"
 )
 
 // BackupQuery selects a repository. Without a contract, it asks for the names of the repositories.
@@ -64,6 +74,8 @@ type BackupAnswer struct {
 	Award string `json:"award,omitempty"`
 	// SealedSecret is nil if the newest backup has no Secret. See [StoredSecret].
 	SealedSecret []byte `json:"sealedSecret,omitempty"`
+	// Pending is the query's ID if this is only a heartbeat, after which the client must ask again.
+	Pending int64 `json:"pending,omitempty"`
 	// WrongPassword is true if Error means that no password opens the repository.
 	WrongPassword bool `json:"wrongPassword,omitempty"`
 	// Error explains why the requester cannot read the storage. The server turns it into a 503.
@@ -75,11 +87,14 @@ type PendingQuery struct {
 	BackupRequest
 	ID        int64  `json:"id"`
 	Workspace string `json:"workspace"`
+	// Token is the value of ParameterToken, which the requester repeats in each QueryExchange.
+	Token string `json:"token,omitempty"`
 }
 
 // QueryExchange delivers the answer to a query. Without an answer, it waits for the next query.
 type QueryExchange struct {
 	ID     int64         `json:"id,omitempty"`
+	Token  string        `json:"token,omitempty"`
 	Answer *BackupAnswer `json:"answer,omitempty"`
 	// AllWorkspaces also waits for the queries of other workspaces. Only the default workspace allows it.
 	AllWorkspaces bool `json:"allWorkspaces,omitempty"`
@@ -90,11 +105,19 @@ func (c Client) QueryBackups(ctx context.Context, q BackupQuery) (BackupAnswer, 
 	return c.RequestBackups(ctx, BackupRequest{BackupQuery: q})
 }
 
-// RequestBackups is QueryBackups with options.
-func (c Client) RequestBackups(ctx context.Context, q BackupRequest) (answer BackupAnswer, err error) {
+// RequestBackups is QueryBackups with options. It waits for as long as the requester sends heartbeats.
+func (c Client) RequestBackups(ctx context.Context, q BackupRequest) (BackupAnswer, error) {
 	ctx = klog.NewContext(ctx, klog.Logger{}) // At high verbosity, client-go would log the passwords.
-	err = call(ctx, c.API.Post().Resource("computecontracts").Name(AllContracts).SubResource(SubresourceBackupStorage).MaxRetries(0), q, &answer)
-	return answer, err
+	token, pending := rand.Text(), int64(0)
+	for {
+		var answer BackupAnswer
+		request := c.API.Post().Resource("computecontracts").Name(AllContracts).SubResource(SubresourceBackupStorage).MaxRetries(0).
+			Param(ParameterToken, token).Param(ParameterResume, strconv.FormatInt(pending, 10))
+		if err := call(ctx, request, q, &answer); err != nil || answer.Pending == 0 {
+			return answer, err
+		}
+		pending = answer.Pending
+	}
 }
 
 // ExchangeQuery returns nil if it has delivered an answer, or if no query has arrived.

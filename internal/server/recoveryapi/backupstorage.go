@@ -3,8 +3,12 @@ package recoveryapi
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,8 +24,11 @@ import (
 
 // A query and its answer pass through the store, because the user and the requester can be connected to
 // different replicas. Both have a lease, whose ID identifies the query, so a crash leaves nothing behind.
+// The lease is renewed whenever the user receives a heartbeat of the requester, so it ends soon after either has left.
 const (
 	queriesDirectory, answersDirectory = "backupqueries", "backupanswers"
+	// runningDirectory has a marker for each query, which remains after the requester has taken the query.
+	runningDirectory = "backupleases"
 	// readersDirectory has a marker once any requester has waited for a query. Until then, queries fail at once.
 	readersDirectory = "backupreaders"
 )
@@ -31,6 +38,31 @@ var errNoReader = errors.New("no requester has answered: check that infra-contro
 
 func queryName(ctx context.Context, id int64) string {
 	return fmt.Sprintf("%s/%016x", workspaceOf(ctx), id)
+}
+
+// answerName starts with the name of the query. An earlier requester repeats no token.
+func answerName(ctx context.Context, id int64, token string) string {
+	return fmt.Sprintf("%s/%x", queryName(ctx, id), sha256.Sum256([]byte(token)))
+}
+
+// backupRequest is a query with its URL parameters.
+type backupRequest struct {
+	recovery.BackupRequest
+	token  string
+	resume int64
+}
+
+func (q *backupRequest) readQuery(values url.Values) {
+	q.token = fmt.Sprintf("%.64s", values.Get(recovery.ParameterToken))
+	q.resume, _ = strconv.ParseInt(values.Get(recovery.ParameterResume), 10, 64) // Without a valid ID, the query starts again.
+}
+
+// requesterToken binds a token to the location, which each request authorizes, because a URL can reach an audit log.
+func (q *backupRequest) requesterToken() string {
+	if q.token == "" {
+		return ""
+	}
+	return strings.Join([]string{q.Secret.Namespace, q.Secret.Name, q.token}, "/")
 }
 
 // maxQueryPasswords limits the work of a query, because each password takes about 0.1 s to try.
@@ -52,8 +84,8 @@ func validateQuery(q recovery.BackupRequest) error {
 }
 
 // queryBackups answers a user's query about the backup storage.
-func (s *Server) queryBackups(ctx context.Context, _ string, q recovery.BackupRequest) (any, error) {
-	if err := validateQuery(q); err != nil {
+func (s *Server) queryBackups(ctx context.Context, _ string, q backupRequest) (any, error) {
+	if err := validateQuery(q.BackupRequest); err != nil {
 		return nil, err
 	}
 	if err := s.mayRestore(ctx, q.Secret); err != nil {
@@ -62,6 +94,9 @@ func (s *Server) queryBackups(ctx context.Context, _ string, q recovery.BackupRe
 	answer, err := s.askRequester(ctx, q)
 	if err != nil {
 		answer = &recovery.BackupAnswer{Error: err.Error()}
+	}
+	if answer.Pending != 0 {
+		return &recovery.BackupAnswer{Pending: answer.Pending}, nil
 	}
 	if answer.Error != "" {
 		failure := apierrors.NewServiceUnavailable("cannot read the backup storage: " + answer.Error)
@@ -87,26 +122,51 @@ func (s *Server) queryBackups(ctx context.Context, _ string, q recovery.BackupRe
 	return answer, err
 }
 
-func (s *Server) askRequester(ctx context.Context, q recovery.BackupRequest) (*recovery.BackupAnswer, error) {
+// askRequester returns the answer to a query, or its next heartbeat.
+func (s *Server) askRequester(ctx context.Context, q backupRequest) (_ *recovery.BackupAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recovery.BackupQueryTimeout)
 	defer cancel()
-	if readers, _, err := documents[none](s, readersDirectory).List(ctx, ""); len(readers) == 0 {
-		return nil, cmp.Or(err, errNoReader)
+	id, prefix := q.resume, answerName(ctx, q.resume, q.requesterToken())
+	if id == 0 || q.token == "" {
+		if id, err = s.submitQuery(ctx, q); err != nil {
+			return nil, err
+		}
+		prefix = queryName(ctx, id)
 	}
-	lease, err := s.Secrets.Etcd.Grant(ctx, int64(recovery.BackupQueryTimeout.Seconds()))
-	if err != nil {
-		return nil, err
-	}
-	pending := recovery.PendingQuery{BackupRequest: q, ID: int64(lease.ID), Workspace: workspaceOf(ctx)}
-	name := queryName(ctx, pending.ID)
-	if err := documents[recovery.PendingQuery](s, queriesDirectory).Create(ctx, name, pending, clientv3.WithLease(lease.ID)); err != nil {
-		return nil, err
-	}
-	answer, err := documents[recovery.BackupAnswer](s, answersDirectory).Take(ctx, name)
+	answer, err := documents[recovery.BackupAnswer](s, answersDirectory).Take(ctx, prefix)
 	if err != nil && ctx.Err() != nil {
 		return nil, errNoReader
 	}
+	if err == nil && answer.Pending != 0 {
+		err = s.renewQuery(ctx, id)
+	}
 	return answer, err
+}
+
+// renewQuery renews only the lease of a query, because a tenant's requester can send a heartbeat with any ID.
+func (s *Server) renewQuery(ctx context.Context, id int64) error {
+	if markers, _, err := documents[none](s, runningDirectory).List(ctx, queryName(ctx, id)); len(markers) == 0 {
+		return cmp.Or(err, errNoReader)
+	}
+	_, err := s.Secrets.Etcd.KeepAliveOnce(ctx, clientv3.LeaseID(id))
+	return err
+}
+
+// submitQuery stores a query for the requester, and returns its ID.
+func (s *Server) submitQuery(ctx context.Context, q backupRequest) (int64, error) {
+	if readers, _, err := documents[none](s, readersDirectory).List(ctx, ""); len(readers) == 0 {
+		return 0, cmp.Or(err, errNoReader)
+	}
+	lease, err := s.Secrets.Etcd.Grant(ctx, int64(recovery.BackupQueryTimeout.Seconds()))
+	if err != nil {
+		return 0, err
+	}
+	pending := recovery.PendingQuery{BackupRequest: q.BackupRequest, ID: int64(lease.ID), Workspace: workspaceOf(ctx), Token: q.requesterToken()}
+	name := queryName(ctx, pending.ID)
+	if err := documents[none](s, runningDirectory).Create(ctx, name, none{}, clientv3.WithLease(lease.ID)); err != nil {
+		return 0, err
+	}
+	return pending.ID, documents[recovery.PendingQuery](s, queriesDirectory).Create(ctx, name, pending, clientv3.WithLease(lease.ID))
 }
 
 // exchangeQuery stores the requester's answer, or gives the requester the next query.
@@ -118,7 +178,11 @@ func (s *Server) exchangeQuery(ctx context.Context, _ string, x recovery.QueryEx
 	case x.Answer != nil && x.ID == 0:
 		return nil, apierrors.NewBadRequest("id is 0: use the ID of the query")
 	case x.Answer != nil:
-		return nil, documents[*recovery.BackupAnswer](s, answersDirectory).Create(ctx, queryName(ctx, x.ID), x.Answer, clientv3.WithLease(clientv3.LeaseID(x.ID)))
+		name := answerName(ctx, x.ID, x.Token)
+		if x.Answer.Pending != 0 { // An unread heartbeat must not take the answer's name.
+			name += "/heartbeat"
+		}
+		return nil, documents[*recovery.BackupAnswer](s, answersDirectory).Create(ctx, name, x.Answer, clientv3.WithLease(clientv3.LeaseID(x.ID)))
 	case x.AllWorkspaces && workspaceOf(ctx) == workspaces.Default:
 		prefix = ""
 	}

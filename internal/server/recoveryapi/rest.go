@@ -86,7 +86,7 @@ func (s *Server) Install(resources map[string]rest.Storage) {
 		resources["computecontracts/"+recovery.SubresourceKey] = endpoint[recovery.KeyRequest]{contract, http.MethodPost, s.keys}
 		resources["computecontracts/"+recovery.SubresourceBackupKey] = endpoint[none]{contract, http.MethodPost, s.backupKeys}
 		resources["computecontracts/"+recovery.SubresourceBackup] = endpoint[recovery.Instruction]{contract, http.MethodPost, s.instruct}
-		resources["computecontracts/"+recovery.SubresourceBackupStorage] = endpoint[recovery.BackupRequest]{contract, http.MethodPost, s.queryBackups}
+		resources["computecontracts/"+recovery.SubresourceBackupStorage] = endpoint[backupRequest]{contract, http.MethodPost, s.queryBackups}
 		resources["computecontracts/"+recovery.SubresourceBackupQueries] = endpoint[recovery.QueryExchange]{contract, http.MethodPost, s.exchangeQuery}
 	}
 }

@@ -57,7 +57,7 @@ func TestEachPermissionIsRequired(t *testing.T) {
 		})
 		_, err := s.undelete(ctx, "default", request)
 		require.Equal(t, denied != "", apierrors.IsForbidden(err), "%s: %v", denied, err)
-		_, err = s.queryBackups(ctx, "-", recovery.BackupRequest{BackupQuery: recovery.BackupQuery{Secret: v1alpha1.SecretReference{Name: "bucket"}}})
+		_, err = s.queryBackups(ctx, "-", backupRequest{BackupRequest: recovery.BackupRequest{BackupQuery: recovery.BackupQuery{Secret: v1alpha1.SecretReference{Name: "bucket"}}}})
 		require.Equal(t, denied != "" && denied != "secrets/token", apierrors.IsForbidden(err), "%s: %v", denied, err)
 	}
 }
@@ -107,15 +107,15 @@ func TestTombstonesAreLimitedAndExpire(t *testing.T) {
 func TestQueriesStayInTheirWorkspace(t *testing.T) {
 	s, _ := newServer(t)
 	one, two := workspaces.With(t.Context(), "one"), workspaces.With(t.Context(), "two")
-	_, err := s.queryBackups(one, "-", recovery.BackupRequest{BackupQuery: recovery.BackupQuery{Name: "../two"}})
+	_, err := s.queryBackups(one, "-", backupRequest{BackupRequest: recovery.BackupRequest{BackupQuery: recovery.BackupQuery{Name: "../two"}}})
 	require.True(t, apierrors.IsBadRequest(err), err)
-	_, err = s.queryBackups(one, "-", recovery.BackupRequest{})
+	_, err = s.queryBackups(one, "-", backupRequest{})
 	require.True(t, apierrors.IsServiceUnavailable(err), err)
 
 	require.NoError(t, documents[none](s, readersDirectory).Create(one, "seen", none{}))
 	answers := make(chan any, 1)
 	go func() {
-		answer, _ := s.queryBackups(one, "-", recovery.BackupRequest{})
+		answer, _ := s.queryBackups(one, "-", backupRequest{})
 		answers <- answer
 	}()
 	exchange := func(ctx context.Context, x recovery.QueryExchange) any {
