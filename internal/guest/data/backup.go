@@ -57,20 +57,50 @@ func (s *session) backUp(ctx context.Context, request wire.Request) (wire.Result
 		b.warnings.addf("%v", err)
 	}
 	result, err := b.run(ctx)
-	if err != nil && request.Fence {
-		if failed := s.resume(ctx); failed != nil {
-			failure := failureOf(err)
-			err = wire.Failf(failure.Reason, "%s; %v", failure.Message, failed)
-		}
-	}
 	if err != nil {
-		return wire.Result{}, err
+		return wire.Result{}, b.fail(ctx, err)
 	}
 	b.cache.save(s.State)
 	result.OutsideLinks, result.HasHook = b.outsideLinks, exists(filepath.Join(s.Root, Hook))
 	result.Warning, s.progress.Total = b.warnings.String(), 0
 	s.progress.Work++
 	return result, s.report()
+}
+
+// fail starts the services that a final backup has stopped, and returns the error for the requester.
+func (b *backup) fail(ctx context.Context, cause error) error {
+	var notResumed error
+	if b.request.Fence {
+		notResumed = b.session.resume(ctx)
+	}
+	if errors.Is(cause, errMaxSize) {
+		cause = b.measure(ctx)
+	}
+	failure := failureOf(cause)
+	if notResumed != nil {
+		failure.Message += "; " + notResumed.Error()
+	}
+	return failure
+}
+
+var errMaxSize = errors.New("the files exceed the size limit")
+
+// measure returns the error for files that exceed the size limit. It adds up their lengths in a scan of
+// its own, so that a pause does not last longer.
+func (b *backup) measure(ctx context.Context) error {
+	const largest = 1 << 61 // the sum cannot overflow
+	limit := b.request.MaxSize
+	failure := &wire.Error{
+		Reason: wire.TooLarge, Need: largest, Have: limit,
+		Message: fmt.Sprintf("the files have more than %d bytes, including holes and every hard link; raise data.maxSize", limit),
+	}
+	b.request.MaxSize = largest
+	if s, err := b.scan(ctx, nil); err == nil {
+		failure.Need = max(s.size, limit+1) // the files may have shrunk again
+	} else if !errors.Is(err, errMaxSize) {
+		return err
+	}
+	return failure
 }
 
 func (b *backup) run(ctx context.Context) (result wire.Result, err error) {

@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/data"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
@@ -168,7 +169,6 @@ func TestFailureEndsPause(t *testing.T) {
 	o.MaxSize = 2 * mib
 	_, err := m.tryBackup(r, o)
 	require.ErrorIs(t, err, transfer.ErrTooLarge)
-	require.ErrorContains(t, err, "including holes and every hard link; raise data.maxSize")
 	require.Equal(t, []string{"pause", "resume"}, m.calls)
 }
 
@@ -292,4 +292,25 @@ func TestEntryLimit(t *testing.T) {
 	_, err := m.tryBackup(r, options("/srv"))
 	require.ErrorIs(t, err, transfer.ErrTooLarge)
 	require.ErrorContains(t, err, "more than 2 entries")
+	var failure wire.Error
+	m.lastMessage(wire.KindFailure, &failure)
+	require.Zero(t, failure.Need)
+}
+
+// The first of three files already exceeds the limit. The failure must have the size of all three.
+func TestSizeLimitReportsTheWholeSize(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.write("/srv/a", random(5000))
+	m.write("/srv/b/c", random(300))
+	m.writeAt("/srv/sparse", 1<<40, random(20))
+	o := options("/srv")
+	o.MaxSize = 1000
+	_, err := m.tryBackup(newRepo(t), o)
+	require.ErrorIs(t, err, transfer.ErrTooLarge)
+	var failure wire.Error
+	m.lastMessage(wire.KindFailure, &failure)
+	require.Equal(t, int64(1<<40+5320), failure.Need)
+	require.Equal(t, o.MaxSize, failure.Have)
+	require.Contains(t, failure.Message, "including holes and every hard link; raise data.maxSize")
 }

@@ -193,14 +193,17 @@ func (m *machine) traffic() int { return m.fromGuest.Len() + m.toGuest.Len() }
 // work returns the last Progress.Work of the last session. It includes every byte that the guest read.
 func (m *machine) work() int64 {
 	var p wire.Progress
-	for r := wire.NewReader(bytes.NewReader(m.fromGuest.Bytes())); ; {
-		f, err := r.Read()
-		if err != nil {
-			require.Positive(m.t, p.Work)
-			return p.Work
-		}
-		if f.Kind == wire.KindProgress {
-			require.NoError(m.t, f.Decode(&p))
+	m.lastMessage(wire.KindProgress, &p)
+	require.Positive(m.t, p.Work)
+	return p.Work
+}
+
+// lastMessage decodes the guest's last message of one kind in the last session.
+func (m *machine) lastMessage(kind wire.Kind, message any) {
+	r := wire.NewReader(bytes.NewReader(m.fromGuest.Bytes()))
+	for f, err := r.Read(); err == nil; f, err = r.Read() {
+		if f.Kind == kind {
+			require.NoError(m.t, f.Decode(message))
 		}
 	}
 }

@@ -252,7 +252,7 @@ func (s *scan) count(ctx context.Context, d dir, name string, st *unix.Stat_t, d
 	case depth > wire.MaxDepth:
 		return wire.Failf(wire.TooLarge, "the paths contain more than %d levels of directories; declare fewer paths", wire.MaxDepth)
 	case s.size > s.request.MaxSize:
-		return wire.Failf(wire.TooLarge, "the files have more than %d bytes, including holes and every hard link; raise data.maxSize", s.request.MaxSize)
+		return errMaxSize
 	}
 	return s.session.advance(ctx, entryWork)
 }

@@ -79,7 +79,8 @@ const (
 type Error struct {
 	Reason  Reason `json:"reason,omitempty"`
 	Message string `json:"message"`
-	// Need and Have are sizes in bytes for the reason NoSpace, if the guest knows them.
+	// Need and Have are sizes in bytes for the reason NoSpace, if the guest knows them. For TooLarge, they
+	// are the total length of the files and Request.MaxSize, or zero if the data exceeds another limit.
 	Need int64 `json:"need,omitempty"`
 	Have int64 `json:"have,omitempty"`
 }
