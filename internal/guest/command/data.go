@@ -61,7 +61,8 @@ func serveData(s streams, args []string) (int, error) {
 	}
 	return 0, data.Serve(ctx, data.Config{
 		Root: "/", State: filepath.Join(sandbox.StateDir, "data"),
-		HookTimeout: data.HookTimeout, PauseMemory: data.PauseMemory, MaxEntries: wire.MaxEntries, System: data.ThisGuest(),
+		HookTimeout: data.HookTimeout, PauseMemory: data.PauseMemory, RecentEntries: data.RecentEntries,
+		MaxEntries: wire.MaxEntries, System: data.ThisGuest(),
 	}, s.in, s.out)
 }
 

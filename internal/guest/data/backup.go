@@ -8,11 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
-	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/owners"
 )
 
@@ -33,9 +31,12 @@ type backup struct {
 	spooling     spooling
 
 	exclude, excludeParents patterns
-	// surveyed is set after the first survey, which finds the outsideLinks.
+	// surveyed is set after the first survey, which finds the outsideLinks and the changeTimes.
 	surveyed     bool
 	outsideLinks []string
+	changeTimes  changeTimes
+	// idleUntil is the latest change time of an idle entry, in Unix nanoseconds.
+	idleUntil int64
 }
 
 func (s *session) backUp(ctx context.Context, request wire.Request) (wire.Result, error) {
@@ -52,6 +53,7 @@ func (s *session) backUp(ctx context.Context, request wire.Request) (wire.Result
 		reader: reader{hasher: newHasher(s), cache: newCache()}, request: request, selection: selection,
 		uploader: uploader{session: s, pending: map[wire.Ref]bool{}}, zerosEmitted: map[format.ID]bool{}, encoded: map[string]encodedTree{},
 		spool: newSpool(ctx, s), exclude: request.Exclude, excludeParents: patterns(request.Exclude).parents(),
+		changeTimes: changeTimes{keep: s.RecentEntries},
 	}
 	if err := s.resume(ctx); err != nil { // an earlier session may have left the services stopped
 		b.warnings.addf("%v", err)
@@ -95,7 +97,7 @@ func (b *backup) measure(ctx context.Context) error {
 		Message: fmt.Sprintf("the files have more than %d bytes, including holes and every hard link; raise data.maxSize", limit),
 	}
 	b.request.MaxSize = largest
-	if s, err := b.scan(ctx, nil); err == nil {
+	if s, err := b.scan(ctx, scanAll, outline{}, nil); err == nil {
 		failure.Need = max(s.size, limit+1) // the files may have shrunk again
 	} else if !errors.Is(err, errMaxSize) {
 		return err
@@ -121,10 +123,10 @@ func (b *backup) run(ctx context.Context) (result wire.Result, err error) {
 	if b.names, err = b.session.System.Names(); err != nil {
 		return result, err
 	}
-	if _, err := b.survey(ctx); err != nil {
+	if _, err := b.survey(ctx, scanAll); err != nil {
 		return result, err
 	}
-	b.surveyed = true
+	b.surveyed, b.idleUntil = true, b.changeTimes.idleUntil()
 	method := b.regular
 	if b.request.Fence {
 		method = b.final
@@ -137,8 +139,8 @@ func (b *backup) run(ctx context.Context) (result wire.Result, err error) {
 }
 
 // survey checks the limits and the required paths, and adds the changed files to the total.
-func (b *backup) survey(ctx context.Context) (*scan, error) {
-	s, err := b.scan(ctx, nil)
+func (b *backup) survey(ctx context.Context, mode scanMode) (*scan, error) {
+	s, err := b.scan(ctx, mode, outline{directories: map[string]*listing{}}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +164,7 @@ func (b *backup) stream(ctx context.Context, mode spooling) (*scan, error) {
 	}
 	b.unwatched, b.spooling = false, mode
 	clear(b.spool.refused)
-	s, err := b.scan(ctx, func(ref wire.Ref, data []byte) error { return b.uploader.add(ctx, ref, data) })
+	s, err := b.scan(ctx, scanAll, outline{}, func(ref wire.Ref, data []byte) error { return b.uploader.add(ctx, ref, data) })
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +190,7 @@ func (b *backup) regular(ctx context.Context) (wire.Result, error) {
 		if err != nil {
 			return wire.Result{}, err
 		}
-		now, err := b.survey(ctx)
+		now, err := b.survey(ctx, scanOutline)
 		if err != nil {
 			return wire.Result{}, err
 		}
@@ -199,96 +201,9 @@ func (b *backup) regular(ctx context.Context) (wire.Result, error) {
 		// Another live scan helps only if the pause might have much to copy.
 		fits := now.changed <= b.session.PauseMemory/2 || scans > 1 && copied()-before <= b.session.PauseMemory/4
 		if fits || scans == maxLiveScans || b.uploader.sent > b.request.MaxSize {
-			return b.paused(ctx, last)
+			return b.paused(ctx, last, now.outline)
 		}
 	}
-}
-
-// paused stops the processes, copies the changes to the spool or to memory, continues the processes and
-// sends the copies. If the processes cannot be stopped, the result is the last live scan.
-func (b *backup) paused(ctx context.Context, last *scan) (wire.Result, error) {
-	result, start := wire.Result{}, time.Now()
-	resume, err := func() error { return nil }, freeze.ErrExpired
-	if b.request.MaxPause > 0 {
-		resume, err = b.session.System.Pause(ctx, b.request.MaxPause)
-	}
-	if err != nil {
-		result.Inconsistent = b.explain(err)
-		err := last.finish(ctx)
-		result.Root = last.root
-		return result, err
-	}
-	var copies []blob
-	var copied int64
-	var problem error
-	b.stopped, b.session.quiet, b.spooling = true, true, spoolAll
-	// The function end continues the processes and queues the copies. Only its first call has an effect.
-	end := func(cause error) error {
-		if !b.stopped {
-			return nil
-		}
-		problem, result.Pause = errors.Join(cause, resume()), time.Since(start)
-		b.stopped, b.session.quiet = false, false
-		for i, c := range copies {
-			if err := b.uploader.add(ctx, c.ref, c.data); err != nil {
-				return err
-			}
-			copies[i].data = nil
-		}
-		return nil
-	}
-	s, err := b.scan(ctx, func(ref wire.Ref, data []byte) error {
-		if copied += int64(len(data)); b.stopped && copied <= b.session.PauseMemory {
-			copies = append(copies, blob{ref, slices.Clone(data)})
-			return nil
-		}
-		if err := end(errTooManyChanges); err != nil {
-			return err
-		}
-		return b.uploader.add(ctx, ref, data)
-	})
-	var cause error
-	if err == nil && b.stopped { // a login or a timer can start a process during the pause
-		var now *scan
-		if now, err = b.scan(ctx, nil); err == nil && !now.equal(s) {
-			cause = errNewProcess
-		}
-	}
-	if err != nil && !errors.Is(err, errSpoolLost) {
-		copies = nil
-	}
-	if err := errors.Join(err, end(cause)); err != nil {
-		return wire.Result{}, err
-	}
-	if problem != nil {
-		result.Inconsistent = b.explain(problem)
-		if shortage := b.spool.shortage(); shortage != "" {
-			result.Inconsistent = shortage + "; " + result.Inconsistent
-		}
-	}
-	err = s.finish(ctx)
-	result.Root = s.root
-	return result, err
-}
-
-var (
-	errTooManyChanges = errors.New("too many changes")
-	errNewProcess     = errors.New("a process that started during the pause changed files; the next backup tries again")
-)
-
-// explain describes why a pause did not give a consistent backup.
-func (b *backup) explain(err error) string {
-	var notStopped *freeze.NotStoppedError
-	switch {
-	case errors.As(err, &notStopped): // it wraps ErrExpired, but names the processes
-	case errors.Is(err, freeze.ErrExpired):
-		return fmt.Sprintf("files changed for longer than the %g s pause; raise data.maxPauseSeconds", b.request.MaxPause.Seconds())
-	case errors.Is(err, errTooManyChanges):
-		return fmt.Sprintf("more than %d MiB changed during the backup; write a dump in %s, or back up when the guest is less busy", b.session.PauseMemory>>20, Hook)
-	case errors.Is(err, errNewProcess):
-		return errNewProcess.Error()
-	}
-	return fmt.Sprintf("files changed, and the pause failed: %v", err)
 }
 
 // final sends most changes while the guest still serves, and the rest behind a fence.

@@ -82,11 +82,7 @@ func TestBackupSeesEveryWrite(t *testing.T) {
 	t.Parallel()
 	m, r := newMachine(t), newRepo(t)
 	m.write("/srv/mapped", make([]byte, 4096))
-	f, err := os.OpenFile(m.path("/srv/mapped"), os.O_RDWR, 0)
-	require.NoError(t, err)
-	page, err := unix.Mmap(int(f.Fd()), 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
-	require.NoError(t, errors.Join(err, f.Close()))
-	defer func() { require.NoError(t, unix.Munmap(page)) }()
+	page := m.mapPage("/srv/mapped")
 	next := newMachine(t)
 	for i := range byte(4) {
 		page[0] = i + 1

@@ -106,10 +106,8 @@ func (s *scan) postpone(ctx context.Context, d dir, st *unix.Stat_t, node *forma
 
 // finish sends the copies and the trees above them, which completes scan.root. It reads only the spool.
 func (s *scan) finish(ctx context.Context) error {
-	for _, step := range s.postponed {
-		if err := step(); err != nil {
-			return err
-		}
+	if err := runSteps(s.postponed); err != nil {
+		return err
 	}
 	return s.uploader.drain(ctx)
 }

@@ -27,6 +27,9 @@ const (
 	HookTimeout = 5 * time.Minute
 	// PauseMemory limits the bytes that a backup copies to memory during a pause.
 	PauseMemory = 128 << 20
+	// RecentEntries is how many of the most recently changed entries a pause scans, in addition to those
+	// that have changed during the backup.
+	RecentEntries = 4096
 )
 
 // Config describes a guest.
@@ -34,11 +37,12 @@ type Config struct {
 	// Root is the directory to which the declared paths and the hook are relative.
 	Root string
 	// State is the directory for the cache, the spool and the record that ResumeHook must run.
-	State       string
-	HookTimeout time.Duration
-	PauseMemory int64
-	MaxEntries  int64
-	System      System
+	State         string
+	HookTimeout   time.Duration
+	PauseMemory   int64
+	RecentEntries int
+	MaxEntries    int64
+	System        System
 }
 
 // session serves one stream.

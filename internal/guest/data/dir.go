@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -64,6 +65,15 @@ func (d dir) within(name string, visit func(dir) error) error {
 	}
 	defer sub.close()
 	return visit(sub)
+}
+
+// inParent calls visit with the directory and the name of an absolute path below d.
+func (d dir) inParent(target string, visit func(dir, string) error) error {
+	name, rest, found := strings.Cut(target[1:], "/")
+	if !found {
+		return visit(d, name)
+	}
+	return d.within(name, func(sub dir) error { return sub.inParent("/"+rest, visit) })
 }
 
 // openFile does not block, even if a named pipe has replaced the file.

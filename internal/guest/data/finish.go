@@ -18,7 +18,7 @@ import (
 // because each change would invalidate the file's cache entry.
 func (r *restore) finish(_ context.Context, d dir, n *format.Node) error {
 	if first, later := r.laterLink(d, n); later {
-		err := r.inParent(r.root, first, func(from dir, name string) error { return r.link(from, name, d, n.Name) })
+		err := r.root.inParent(first, func(from dir, name string) error { return r.link(from, name, d, n.Name) })
 		if err != nil || !r.copied[d.join(n.Name)] {
 			return err
 		}
@@ -58,15 +58,6 @@ func (r *restore) finish(_ context.Context, d dir, n *format.Node) error {
 	}
 	t := unix.Timespec{Sec: n.ModTime.Unix(), Nsec: int64(n.ModTime.Nanosecond())}
 	return d.fail("set the time of", n.Name, unix.UtimesNanoAt(d.fd, n.Name, []unix.Timespec{t, t}, unix.AT_SYMLINK_NOFOLLOW))
-}
-
-// inParent calls visit with the directory and the name of an absolute path below d.
-func (r *restore) inParent(d dir, target string, visit func(dir, string) error) error {
-	name, rest, found := strings.Cut(target[1:], "/")
-	if !found {
-		return visit(d, name)
-	}
-	return d.within(name, func(sub dir) error { return r.inParent(sub, "/"+rest, visit) })
 }
 
 func (r *restore) link(from dir, source string, to dir, name string) error {

@@ -155,7 +155,8 @@ func newMachine(t *testing.T) *machine {
 	}
 	s := &system{}
 	return &machine{t: t, system: s, Config: data.Config{
-		Root: dir, State: dir + "/state", HookTimeout: time.Minute, PauseMemory: data.PauseMemory, MaxEntries: wire.MaxEntries, System: s,
+		Root: dir, State: dir + "/state", HookTimeout: time.Minute, PauseMemory: data.PauseMemory, RecentEntries: data.RecentEntries,
+		MaxEntries: wire.MaxEntries, System: s,
 	}}
 }
 
@@ -200,12 +201,20 @@ func (m *machine) work() int64 {
 
 // lastMessage decodes the guest's last message of one kind in the last session.
 func (m *machine) lastMessage(kind wire.Kind, message any) {
+	frames := m.frames(kind)
+	require.NotEmpty(m.t, frames)
+	require.NoError(m.t, frames[len(frames)-1].Decode(message))
+}
+
+// frames returns the guest's frames of one kind in the last session.
+func (m *machine) frames(kind wire.Kind) (frames []wire.Frame) {
 	r := wire.NewReader(bytes.NewReader(m.fromGuest.Bytes()))
 	for f, err := r.Read(); err == nil; f, err = r.Read() {
 		if f.Kind == kind {
-			require.NoError(m.t, f.Decode(message))
+			frames = append(frames, f)
 		}
 	}
+	return frames
 }
 
 func (m *machine) path(name string) string { return filepath.Join(m.Root, name) }

@@ -8,12 +8,25 @@ import (
 	"hash/maphash"
 	"maps"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
 	"socialweb.computer/infra-apiserver/internal/guest/mounts"
+)
+
+// scanMode says which entries a scan visits. See outline.
+type scanMode int
+
+const (
+	scanAll scanMode = iota
+	// scanOutline is a survey of all entries that also makes an outline.
+	scanOutline
+	// A partial scan has the mode scanBusy during the pause, and scanIdle after it.
+	scanBusy
+	scanIdle
 )
 
 // scan is one walk through the declared paths.
@@ -25,6 +38,13 @@ type scan struct {
 	links map[inode]*format.Node // the first node of each file that has hard links
 	// postponed contains the steps that depend on the spool, in their order. See scan.finish.
 	postponed []func() error
+
+	mode    scanMode
+	outline outline
+	// skipped contains the steps that depend on idle entries, but not on the spool. See scan.visitIdle.
+	skipped []func() error
+	// idleStamp is like outline.idleStamp, for the entries that those steps have found.
+	idleStamp uint64
 
 	root format.ID
 	// stamp is a hash of the status of all entries. If two scans have the same stamp, no entry changed
@@ -40,7 +60,7 @@ type scan struct {
 
 var stampSeed = maphash.MakeSeed()
 
-func (b *backup) scan(ctx context.Context, emit func(wire.Ref, []byte) error) (*scan, error) {
+func (b *backup) scan(ctx context.Context, mode scanMode, o outline, emit func(wire.Ref, []byte) error) (*scan, error) {
 	if err := b.session.readMounts(b.request.Paths); err != nil {
 		return nil, err
 	}
@@ -49,13 +69,13 @@ func (b *backup) scan(ctx context.Context, emit func(wire.Ref, []byte) error) (*
 		return nil, err
 	}
 	defer root.close()
-	s := &scan{backup: b, emit: emit, links: map[inode]*format.Node{}}
+	s := &scan{backup: b, emit: emit, mode: mode, outline: o, links: map[inode]*format.Node{}}
 	s.stamp.SetSeed(stampSeed)
 	b.cache.scan++
 	if err := s.directory(ctx, root, b.selection, 1, &s.root); err != nil {
 		return nil, err
 	}
-	if emit != nil {
+	if emit != nil && mode == scanAll {
 		b.cache.sweep()
 	}
 	return s, nil
@@ -63,48 +83,65 @@ func (b *backup) scan(ctx context.Context, emit func(wire.Ref, []byte) error) (*
 
 func (s *scan) equal(other *scan) bool { return s.stamp.Sum64() == other.stamp.Sum64() }
 
-// directory sets id to the directory's tree. If a file below it is in the spool, that step is postponed.
+// list returns the sorted names that are selected and not excluded.
+func (s *scan) list(d dir, selection wire.Selection) ([]string, error) {
+	if selection != nil {
+		return slices.Sorted(maps.Keys(selection)), nil
+	}
+	names, err := d.names()
+	return slices.DeleteFunc(names, func(name string) bool { return s.exclude.match(d, name) }), err
+}
+
+// directory sets id to the directory's tree. That happens later if an entry below it is skipped or in the spool.
 func (s *scan) directory(ctx context.Context, d dir, selection wire.Selection, depth int, id *format.ID) error {
-	names := slices.Sorted(maps.Keys(selection))
-	if selection == nil {
-		var err error
-		if names, err = d.names(); err != nil {
-			return err
-		}
-		names = slices.DeleteFunc(names, func(name string) bool { return s.exclude.match(d, name) })
+	if s.mode == scanOutline {
+		return s.outlineDirectory(ctx, d, selection, depth)
+	}
+	names, idle, err := s.divide(d, selection)
+	if err != nil {
+		return err
 	}
 	var nodes []*format.Node
-	before := len(s.postponed)
-	for _, name := range names {
+	add := func(d dir, name string) error {
 		node, err := s.entry(ctx, d, name, selection, depth)
-		if err != nil && !vanished(err) {
-			return err
+		if vanished(err) {
+			return nil
 		}
-		if err != nil || node == nil {
-			continue
-		}
-		if selection != nil && selection[name] == nil {
-			s.found = append(s.found, d.join(name))
-		}
-		if s.emit != nil {
+		if node != nil && s.emit != nil {
 			nodes = append(nodes, node)
 		}
+		return err
 	}
-	if s.emit == nil {
-		return nil
+	postponed, skipped := len(s.postponed), len(s.skipped)
+	for _, name := range names {
+		// The idle entries keep their order, because a file's first path identifies its hard links.
+		before, _ := slices.BinarySearch(idle, name)
+		s.skip(d.path, idle[:before], add)
+		idle = idle[before:]
+		if err := add(d, name); err != nil {
+			return err
+		}
 	}
+	s.skip(d.path, idle, add)
 	store := func() (err error) {
+		slices.SortFunc(nodes, func(a, b *format.Node) int { return strings.Compare(a.Name, b.Name) })
 		tree := format.Tree{Nodes: make([]format.Node, len(nodes))}
 		for i, node := range nodes {
 			tree.Nodes[i] = *node
 		}
+		nodes = nil
 		*id, err = s.store(d, tree)
 		return err
 	}
-	if len(s.postponed) == before {
+	switch {
+	case s.emit == nil:
+	case len(s.postponed) > postponed:
+		s.postponed = append(s.postponed, store)
+	case len(s.skipped) > skipped:
+		s.skipped = append(s.skipped, store)
+	default:
 		return store()
 	}
-	s.postponed = append(s.postponed, store)
 	return nil
 }
 
@@ -190,12 +227,21 @@ func (s *scan) include(d dir, name string, declared bool) (*unix.Stat_t, error) 
 	return st, nil
 }
 
-// entry returns nil if the backup leaves the entry out. The argument selection belongs to the directory d.
+// entry returns nil if the backup leaves the entry out, and can do so in a survey.
+// The argument selection belongs to the directory d.
 func (s *scan) entry(ctx context.Context, d dir, name string, selection wire.Selection, depth int) (*format.Node, error) {
 	st, err := s.include(d, name, selection != nil)
 	if err != nil || st == nil {
 		return nil, err
 	}
+	if s.mode == scanIdle {
+		return s.idleEntry(ctx, d, name, st, selection, depth)
+	}
+	return s.visit(ctx, d, name, st, selection, depth)
+}
+
+// visit is like entry, for an entry whose status is known.
+func (s *scan) visit(ctx context.Context, d dir, name string, st *unix.Stat_t, selection wire.Selection, depth int) (node *format.Node, err error) {
 	below := selection[name] // not nil for an ancestor of a declared path
 	if below != nil {
 		if typeOf(st) != format.Dir {
@@ -207,21 +253,28 @@ func (s *scan) entry(ctx context.Context, d dir, name string, selection wire.Sel
 	if err := s.count(ctx, d, name, st, depth); err != nil {
 		return nil, err
 	}
-	node := &format.Node{Name: name, Type: typeOf(st)}
-	switch {
-	case node.Type == format.Dir:
-		node.Subtree = new(format.ID)
-		err = d.within(name, func(sub dir) error { return s.directory(ctx, sub, below, depth+1, node.Subtree) })
-	case s.emit == nil:
-		if node.Type == format.File && s.cache.unchanged(st) == nil {
+	if selection != nil && below == nil {
+		s.found = append(s.found, d.join(name))
+	}
+	switch kind := typeOf(st); {
+	case kind != format.Dir && s.emit == nil:
+		if kind == format.File && s.cache.unchanged(st) == nil {
 			s.changed += min(st.Size, st.Blocks*512)
 		}
-		if node.Type == format.Symlink && !s.surveyed {
+		if kind == format.Symlink && !s.surveyed {
 			s.checkLink(d, name)
 		}
-	case node.Type == format.File:
+		return nil, nil
+	case kind == format.File:
 		return s.file(ctx, d, name, st)
-	case node.Type == format.Symlink:
+	}
+	node = &format.Node{Name: name, Type: typeOf(st)}
+	switch node.Type {
+	case format.Dir:
+		subtree := new(format.ID)
+		node.Subtree = subtree
+		err = d.within(name, func(sub dir) error { return s.directory(ctx, sub, below, depth+1, subtree) })
+	case format.Symlink:
 		node.LinkTarget, err = d.readLink(name)
 	}
 	if err == nil && s.emit != nil && below == nil {
@@ -236,6 +289,9 @@ func (s *scan) count(ctx context.Context, d dir, name string, st *unix.Stat_t, d
 	current := versionOf(st)
 	if typeOf(st) == format.Dir && s.excludeParents.match(d, name) {
 		current = version{} // the creation of an excluded entry changes its directory's version
+	}
+	if !s.surveyed {
+		s.changeTimes.add(st.Ctim.Nano())
 	}
 	_, _ = s.stamp.WriteString(name)
 	maphash.WriteComparable(&s.stamp, struct {

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
@@ -80,11 +79,7 @@ func TestSpoolFollowsEachChange(t *testing.T) {
 func TestSpoolSeesMappedWrites(t *testing.T) {
 	t.Parallel()
 	m, r := busy(t)
-	f, err := os.OpenFile(m.path("/srv/db"), os.O_RDWR, 0)
-	require.NoError(t, err)
-	page, err := unix.Mmap(int(f.Fd()), 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
-	require.NoError(t, errors.Join(err, f.Close()))
-	defer func() { require.NoError(t, unix.Munmap(page)) }()
+	page := m.mapPage("/srv/db")
 	m.PauseMemory, m.onSpace = chunk, func() { page[0]++; m.write("/srv/a", random(8)) }
 	m.onPause = func() { m.clearOnSpace(); page[1]++ }
 	newMachine(t).restore(r, m.backup(r, "/srv"), m)

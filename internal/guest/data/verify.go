@@ -103,7 +103,7 @@ func (r *restore) observe(ctx context.Context, d dir, n *format.Node) error {
 		n.ModTime = modTime(st)
 	}
 	if first, later := r.laterLink(d, n); later && !r.copied[d.join(n.Name)] {
-		return r.inParent(r.root, first, func(from dir, name string) error {
+		return r.root.inParent(first, func(from dir, name string) error {
 			if other, err := from.stat(name); err != nil || other == nil || inodeOf(other) != inodeOf(st) {
 				return mismatch(d, n.Name)
 			}
