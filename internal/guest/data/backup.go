@@ -225,7 +225,7 @@ func (b *backup) final(ctx context.Context) (wire.Result, error) {
 			b.warnings.addf("data that was only in memory may be missing: %v", err)
 		}
 	}
-	id, err := b.session.System.Fence(ctx, b.request.Paths)
+	id, err := b.session.System.Fence(ctx, b.request.Paths, b.session.visitor(ctx))
 	if err != nil {
 		return wire.Result{}, err
 	}
@@ -235,7 +235,7 @@ func (b *backup) final(ctx context.Context) (wire.Result, error) {
 		return wire.Result{}, err
 	}
 	result := wire.Result{Root: s.root, FenceID: id}
-	now, err := b.session.System.FenceID(ctx)
+	now, err := b.session.System.FenceID(ctx, b.session.visitor(ctx))
 	if now != id {
 		result.Inconsistent = "a process ran or files changed during the final backup; log out of the guest, and remove from data.paths what systemd writes, such as its journal"
 	}

@@ -180,6 +180,20 @@ func TestFinalBackupIsInconsistentIfFenceIsLost(t *testing.T) {
 	require.Contains(t, b.Inconsistent, "log out of the guest, and remove from data.paths what systemd writes")
 }
 
+func TestSlowFenceReportsProgress(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.walkTime = 600 * time.Millisecond
+	m.session(func(s *transfer.Session) {
+		_, err := s.Fence(t.Context(), []string{"/srv"})
+		require.NoError(t, err)
+		_, err = s.FenceState(t.Context())
+		require.NoError(t, err)
+	})
+	require.Len(t, m.frames(wire.KindProgress), 2)
+	require.Positive(t, m.work())
+}
+
 // A hook fails with a long output that contains a Secret and an escape sequence, hangs, or is not
 // executable. Each backup must fail with a short, printable message.
 func TestHookFailures(t *testing.T) {

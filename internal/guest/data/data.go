@@ -126,9 +126,9 @@ func (s *session) run(ctx context.Context, request wire.Request) (result wire.Re
 	case wire.Restore:
 		result, err = s.restore(ctx, request)
 	case wire.Fence:
-		result.FenceID, err = s.System.Fence(ctx, request.Paths)
+		result.FenceID, err = s.System.Fence(ctx, request.Paths, s.visitor(ctx))
 	case wire.FenceState:
-		result.FenceID, err = s.System.FenceID(ctx)
+		result.FenceID, err = s.System.FenceID(ctx, s.visitor(ctx))
 	case wire.Unfence:
 		err = s.unfence(ctx)
 	case wire.Kill:
@@ -188,6 +188,12 @@ func (s *session) advance(ctx context.Context, work int64) error {
 		return nil
 	}
 	return s.report()
+}
+
+// visitor returns a function that records the visit of one entry by a fence. A failed report does not
+// interrupt the fence.
+func (s *session) visitor(ctx context.Context) func() {
+	return func() { _ = s.advance(ctx, entryWork) }
 }
 
 func (s *session) report() error {

@@ -48,6 +48,8 @@ const (
 type system struct {
 	configured bool
 	fence      string
+	// walkTime is how long a fence takes to examine its only entry.
+	walkTime time.Duration
 	// calls lists the pauses, resumptions and fences.
 	calls []string
 	// These optional functions run before a pause, before a fence and at the end of a pause.
@@ -82,11 +84,10 @@ func (s *system) clearOnSpace() {
 	s.onSpace = nil
 }
 
-func (s *system) Configured() (bool, error)               { return s.configured, nil }
-func (s *system) FenceID(context.Context) (string, error) { return s.fence, nil }
-func (s *system) Fenced() bool                            { return s.fence != "" }
-func (s *system) Unfence(context.Context) error           { s.fence = ""; return nil }
-func (s *system) Kill(context.Context) error              { return errors.ErrUnsupported }
+func (s *system) Configured() (bool, error)     { return s.configured, nil }
+func (s *system) Fenced() bool                  { return s.fence != "" }
+func (s *system) Unfence(context.Context) error { s.fence = ""; return nil }
+func (s *system) Kill(context.Context) error    { return errors.ErrUnsupported }
 
 func (s *system) StartServices(context.Context) error { s.stopped = false; return nil }
 
@@ -117,7 +118,15 @@ func (s *system) Pause(context.Context, time.Duration) (func() error, error) {
 	}, s.pauseErr
 }
 
-func (s *system) Fence(context.Context, []string) (string, error) {
+func (s *system) FenceID(_ context.Context, visited func()) (string, error) {
+	time.Sleep(s.walkTime)
+	visited()
+	return s.fence, nil
+}
+
+func (s *system) Fence(_ context.Context, _ []string, visited func()) (string, error) {
+	time.Sleep(s.walkTime)
+	visited()
 	s.calls, s.fence = append(s.calls, "fence"), "fence-1"
 	if s.onFence != nil {
 		s.onFence()

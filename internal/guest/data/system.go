@@ -33,8 +33,8 @@ type System interface {
 	// StopPrograms asks all of the user's programs to exit, and waits for at most guest.ShutdownTimeout.
 	// A Compose project stops before that, within its own grace periods.
 	StopPrograms(ctx context.Context) error
-	Fence(ctx context.Context, paths []string) (string, error)
-	FenceID(ctx context.Context) (string, error)
+	Fence(ctx context.Context, paths []string, visited func()) (string, error)
+	FenceID(ctx context.Context, visited func()) (string, error)
 	Fenced() bool
 	Unfence(ctx context.Context) error
 	Kill(ctx context.Context) error
@@ -63,8 +63,8 @@ func (thisGuest) Pause(ctx context.Context, limit time.Duration) (func() error, 
 	return freeze.Pause(ctx, limit)
 }
 
-func (thisGuest) Fence(ctx context.Context, paths []string) (string, error) {
-	id, err := freeze.Fence(ctx, paths)
+func (thisGuest) Fence(ctx context.Context, paths []string, visited func()) (string, error) {
+	id, err := freeze.Fence(ctx, paths, visited)
 	if !freeze.Fenced() {
 		return id, err
 	}
@@ -73,6 +73,10 @@ func (thisGuest) Fence(ctx context.Context, paths []string) (string, error) {
 		return id, err
 	}
 	return id, errors.Join(err, suspended)
+}
+
+func (thisGuest) FenceID(ctx context.Context, visited func()) (string, error) {
+	return freeze.FenceID(ctx, visited)
 }
 
 // saveTimeout limits ProtectImages. Together with the hook, it stays below the time after which a backup has stalled.
@@ -99,12 +103,11 @@ func (thisGuest) StopServices(ctx context.Context) error {
 	return errors.Join(failure, prepare.StopServices(ctx))
 }
 
-func (thisGuest) StartServices(ctx context.Context) error     { return prepare.StartServices(ctx) }
-func (thisGuest) FenceID(ctx context.Context) (string, error) { return freeze.FenceID(ctx) }
-func (thisGuest) Fenced() bool                                { return freeze.Fenced() }
-func (thisGuest) Unfence(ctx context.Context) error           { return freeze.Unfence(ctx) }
-func (thisGuest) Kill(ctx context.Context) error              { return freeze.Kill(ctx) }
-func (thisGuest) Names() (owners.Names, error)                { return owners.ReadNames() }
+func (thisGuest) StartServices(ctx context.Context) error { return prepare.StartServices(ctx) }
+func (thisGuest) Fenced() bool                            { return freeze.Fenced() }
+func (thisGuest) Unfence(ctx context.Context) error       { return freeze.Unfence(ctx) }
+func (thisGuest) Kill(ctx context.Context) error          { return freeze.Kill(ctx) }
+func (thisGuest) Names() (owners.Names, error)            { return owners.ReadNames() }
 
 func (thisGuest) Space(dir string) (free, total int64) {
 	var st unix.Statfs_t

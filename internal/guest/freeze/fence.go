@@ -24,14 +24,15 @@ const fenceTimeout = time.Minute
 // fence's ID. A second call returns the same ID if the fence still holds. Otherwise the call stops
 // any new processes and returns a new ID. After an error, some processes may be stopped.
 //
-// The argument paths lists the directories that must not change while the fence holds.
-func Fence(ctx context.Context, paths []string) (string, error) {
+// The argument paths lists the directories that must not change while the fence holds. Fence calls
+// visited for each entry that it examines there.
+func Fence(ctx context.Context, paths []string, visited func()) (string, error) {
 	o, err := begin(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer o.end()
-	if id, err := o.check(); err != nil || id != "" && slices.Equal(paths, o.record.Paths) {
+	if id, err := o.check(visited); err != nil || id != "" && slices.Equal(paths, o.record.Paths) {
 		return id, err
 	}
 	if o.record == nil {
@@ -47,7 +48,7 @@ func Fence(ctx context.Context, paths []string) (string, error) {
 	if err := o.stopEverything(ctx); err != nil {
 		return "", err
 	}
-	o.record.ID, o.record.Fingerprint = rand.Text(), fingerprint(paths)
+	o.record.ID, o.record.Fingerprint = rand.Text(), fingerprint(paths, visited)
 	return o.record.ID, o.record.save()
 }
 
@@ -62,14 +63,14 @@ func (o *operation) stopEverything(ctx context.Context) error {
 
 // FenceID returns the ID of the fence. It returns "" if the guest is not fenced or if the fence is
 // lost. A fence is lost once one of the user's processes runs or a file in its paths changes, for
-// example through a new login.
-func FenceID(ctx context.Context) (string, error) {
+// example through a new login. FenceID calls visited for each entry that it examines.
+func FenceID(ctx context.Context, visited func()) (string, error) {
 	o, err := begin(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer o.end()
-	return o.check()
+	return o.check(visited)
 }
 
 // Fenced reports whether the guest has a fence, even a lost one. Any process can call it.
@@ -79,7 +80,7 @@ func Fenced() bool {
 }
 
 // check returns the fence's ID if the fence holds. It records a loss, so that the ID never returns.
-func (o *operation) check() (string, error) {
+func (o *operation) check(visited func()) (string, error) {
 	r := o.record
 	if r == nil || r.ID == "" {
 		return "", nil
@@ -89,7 +90,7 @@ func (o *operation) check() (string, error) {
 		return "", err
 	}
 	group := o.systemdGroup()
-	if !running && (group == "" || groupFileContains(group, "cgroup.freeze", "1")) && fingerprint(r.Paths) == r.Fingerprint {
+	if !running && (group == "" || groupFileContains(group, "cgroup.freeze", "1")) && fingerprint(r.Paths, visited) == r.Fingerprint {
 		return r.ID, nil
 	}
 	r.ID = ""
@@ -112,7 +113,7 @@ func (s *scope) anyRunning() (bool, error) {
 
 // fingerprint returns a hash that changes whenever a file in paths changes. It skips the same mounts
 // as a backup.
-func fingerprint(paths []string) string {
+func fingerprint(paths []string, visited func()) string {
 	hash := sha256.New()
 	excluded, _ := mounts.Read(paths) // findScope has already checked /proc
 	for _, root := range paths {
@@ -129,6 +130,7 @@ func fingerprint(paths []string) string {
 			var s syscall.Stat_t
 			err := syscall.Lstat(path, &s)
 			fmt.Fprintln(hash, len(path), path, err, s.Ino, s.Size, s.Ctim.Nano())
+			visited()
 			return nil
 		})
 	}

@@ -16,6 +16,8 @@ func TestFence(t *testing.T) {
 	s := b.session()
 	s.expect("id", "")
 	id := s.fence()
+	entries := b.run("find /srv | wc -l")
+	s.expect("visits", entries)
 	s.expect("pause 1h", "")
 	s.expect("resume", "")
 	b.run("kill -KILL " + s.call("pid"))
@@ -25,6 +27,7 @@ func TestFence(t *testing.T) {
 	s = b.session()
 	s.expect("recover", "")
 	s.expect("id", id)
+	s.expect("visits", entries)
 	s.expect("fence", id)
 
 	for _, login := range []string{"echo line >>/srv/log", "sleep 1000 >/dev/null 2>&1 &"} {

@@ -27,7 +27,7 @@ func Kill(ctx context.Context) error {
 	if o.record == nil {
 		return ErrNotFenced
 	}
-	if _, err := o.check(); err != nil {
+	if _, err := o.check(func() {}); err != nil {
 		return err
 	}
 	if err := o.stopEverything(ctx); err != nil {

@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 func serveCalls() {
 	ctx := context.Background()
 	var resume func() error
+	var visits int
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		name, argument, _ := strings.Cut(lines.Text(), " ")
 		var result string
@@ -47,9 +48,11 @@ func serveCalls() {
 		case "recover":
 			err = freeze.Recover(ctx)
 		case "fence":
-			result, err = freeze.Fence(ctx, []string{"/srv"})
+			result, err = freeze.Fence(ctx, []string{"/srv"}, func() { visits++ })
 		case "id":
-			result, err = freeze.FenceID(ctx)
+			result, err = freeze.FenceID(ctx, func() { visits++ })
+		case "visits":
+			result, visits = fmt.Sprint(visits), 0
 		case "unfence":
 			err = freeze.Unfence(ctx)
 		case "kill":

@@ -21,7 +21,7 @@ func Pause(ctx context.Context, limit time.Duration) (resume func() error, err e
 	}
 	if o.record != nil {
 		defer o.end()
-		if _, err := o.check(); err != nil {
+		if _, err := o.check(func() {}); err != nil {
 			return nil, err
 		}
 		ctx, cancel := context.WithTimeoutCause(ctx, limit, ErrExpired)

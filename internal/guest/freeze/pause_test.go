@@ -35,7 +35,7 @@ func (b *box) awaitWrite() {
 // The test process is not a data session. It must not be able to stop anything.
 func TestOnlyADataSessionStopsProcesses(t *testing.T) {
 	t.Parallel()
-	if _, err := freeze.FenceID(t.Context()); !errors.Is(err, freeze.ErrNotInGuest) {
+	if _, err := freeze.FenceID(t.Context(), func() {}); !errors.Is(err, freeze.ErrNotInGuest) {
 		t.Errorf("FenceID returned %v, want ErrNotInGuest", err)
 	}
 }

@@ -46,7 +46,7 @@ func abandonRunningUserData(ctx context.Context) (bool, error) {
 		return err == nil, err
 	}
 	var abandoned bool
-	_, err := Fence(ctx, nil)
+	_, err := Fence(ctx, nil, func() {})
 	if err == nil {
 		abandoned, err = abandonUserData()
 	}
