@@ -64,7 +64,7 @@ func (c *chunk) resize(length int64) []byte {
 }
 
 // read reads and hashes the chunk with the given index. The data is short if the file has shrunk.
-func (c *chunk) read(f *os.File, index int, size int64) {
+func (c *chunk) read(f *os.File, index int, size int64, received receivedChunks) {
 	offset := int64(index) * format.ChunkSize
 	n, err := f.ReadAt(c.resize(max(0, min(format.ChunkSize, size-offset))), offset)
 	if c.data, c.err = c.data[:n], err; errors.Is(err, io.EOF) {
@@ -73,18 +73,19 @@ func (c *chunk) read(f *os.File, index int, size int64) {
 	if bytes.Equal(c.data, zeros[:format.ChunkSize]) {
 		c.id = holeID()
 	} else {
-		c.id = format.Hash(c.data)
+		c.id = received.idOf(c.data)
 	}
 }
 
 // hasher hashes files on all processors.
 type hasher struct {
-	session *session
-	buffers []chunk
+	session  *session
+	buffers  []chunk
+	received receivedChunks
 }
 
 func newHasher(s *session) *hasher {
-	return &hasher{session: s, buffers: make([]chunk, 4*min(runtime.GOMAXPROCS(0), 8))}
+	return &hasher{session: s, buffers: make([]chunk, 4*min(runtime.GOMAXPROCS(0), 8)), received: receivedChunks{}}
 }
 
 // hash returns the chunks of a file's first size bytes, and their total length. If visit is not nil,
@@ -97,7 +98,7 @@ func (h *hasher) hash(ctx context.Context, f *os.File, size int64, visit func(in
 			chunks = append(chunks, holeID())
 		}
 		batch := h.buffers[:min(int64(len(h.buffers)), (size-offset+format.ChunkSize-1)/format.ChunkSize)]
-		readChunks(f, batch, len(chunks), size)
+		h.readChunks(f, batch, len(chunks), size)
 		for i := range batch {
 			c := &batch[i]
 			if c.err != nil || len(c.data) == 0 {
@@ -117,14 +118,14 @@ func (h *hasher) hash(ctx context.Context, f *os.File, size int64, visit func(in
 	return chunks, offset, nil
 }
 
-func readChunks(f *os.File, batch []chunk, first int, size int64) {
+func (h *hasher) readChunks(f *os.File, batch []chunk, first int, size int64) {
 	if len(batch) == 1 {
-		batch[0].read(f, first, size)
+		batch[0].read(f, first, size, h.received)
 		return
 	}
 	var readers sync.WaitGroup
 	for i := range batch {
-		readers.Go(func() { batch[i].read(f, first+i, size) })
+		readers.Go(func() { batch[i].read(f, first+i, size, h.received) })
 	}
 	readers.Wait()
 }

@@ -131,7 +131,7 @@ func (c *fileCopy) hash(ctx context.Context, h *hasher, visit func(index int, c 
 	for batch := range slices.Chunk(changed, len(h.buffers)) {
 		if err := inParallel(len(batch), func(i int) error {
 			b := c.blocks[batch[i]]
-			h.buffers[i].read(c.spool.file, int(b.offset/format.ChunkSize), b.offset+int64(b.length))
+			h.buffers[i].read(c.spool.file, int(b.offset/format.ChunkSize), b.offset+int64(b.length), nil)
 			return h.buffers[i].err
 		}); err != nil {
 			return nil, c.spool.lose(err)

@@ -90,8 +90,8 @@ func (r *restore) fetchChunk(ctx context.Context, out *sharedFile, id format.ID,
 	out.users++
 	return r.fetcher.add(ctx, fetch{ref: wire.Ref{ID: id}, size: int(size), handle: func(data []byte) error {
 		r.session.progress.Bytes += size
-		_, err := out.WriteAt(data, offset)
-		return errors.Join(err, out.release())
+		r.received.add(id, data)
+		return errors.Join(out.write(data, offset), out.release())
 	}})
 }
 
@@ -107,11 +107,33 @@ func punchHole(f *os.File, offset int64) error {
 type sharedFile struct {
 	*os.File
 	users int
+	// unflushed counts the bytes since the last startFlush.
+	unflushed int
+}
+
+// flushBytes is the amount of data at which the disk starts to write a file.
+const flushBytes = 4 << 20
+
+func (f *sharedFile) write(data []byte, offset int64) error {
+	_, err := f.WriteAt(data, offset)
+	if f.unflushed += len(data); f.unflushed >= flushBytes {
+		f.startFlush()
+	}
+	return err
+}
+
+// startFlush lets the disk work during the transfer. The method restore.sync waits for it, and reports errors.
+func (f *sharedFile) startFlush() {
+	f.unflushed = 0
+	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
 }
 
 func (f *sharedFile) release() error {
 	if f.users--; f.users > 0 {
 		return nil
+	}
+	if f.unflushed >= format.ChunkSize { // small files are faster to flush together
+		f.startFlush()
 	}
 	return f.Close()
 }

@@ -132,7 +132,7 @@ func (r *restore) contents(ctx context.Context, d dir, name string, st *unix.Sta
 	copy(entry.chunks, p.before)
 	for _, index := range p.written {
 		c := &r.buffers[0]
-		if c.read(f, index, st.Size); c.err != nil {
+		if c.read(f, index, st.Size, r.received); c.err != nil {
 			return nil, c.err
 		}
 		if index < len(entry.chunks) {

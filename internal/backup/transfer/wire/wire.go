@@ -114,8 +114,8 @@ type Writer struct {
 func NewWriter(w io.Writer) *Writer {
 	buffer := bufio.NewWriterSize(w, 32<<10)
 	fmt.Fprintf(buffer, "%s%d\n", greeting, Version)
-	// NewWriter fails only for invalid options.
-	encoder, _ := zstd.NewWriter(buffer, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true))
+	// NewWriter fails only for invalid options. WithLowerEncoderMem would copy the whole window for each block.
+	encoder, _ := zstd.NewWriter(buffer, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
 	return &Writer{buffer: buffer, encoder: encoder}
 }
 
