@@ -1,6 +1,7 @@
 package format
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -71,36 +72,47 @@ type storedNode struct {
 	RawLinkTarget []byte `json:"linktarget_raw,omitempty"`
 }
 
-type storedTree struct {
-	Nodes []storedNode `json:"nodes"`
-}
-
 // Encode returns the canonical encoding, whose hash is the tree's ID. It sorts nodes and attributes by name, and converts
 // times to UTC and to the years 0 to 9999. It does not modify t. It returns ErrInvalid if DecodeTree would refuse the result.
 func (t Tree) Encode() ([]byte, error) {
-	stored := storedTree{Nodes: make([]storedNode, len(t.Nodes))}
-	for i := range t.Nodes {
-		stored.Nodes[i].Node = t.Nodes[i]
+	byName := func(a, b Node) int { return strings.Compare(a.Name, b.Name) }
+	nodes := t.Nodes
+	if !slices.IsSortedFunc(nodes, byName) {
+		nodes = slices.SortedFunc(slices.Values(nodes), byName)
 	}
-	slices.SortFunc(stored.Nodes, func(a, b storedNode) int { return strings.Compare(a.Name, b.Name) })
-	previous := ""
-	for i := range stored.Nodes {
-		n := &stored.Nodes[i]
+	// Encoding all nodes at once would keep several copies of a large directory in memory.
+	var data bytes.Buffer
+	data.Grow(min(len(nodes)*usualNodeSize, MaxTreeSize))
+	data.WriteString(`{"nodes":[`)
+	encoder, previous := json.NewEncoder(&data), ""
+	var n storedNode
+	for i := range nodes {
+		n = storedNode{Node: nodes[i]}
 		if err := n.validate(previous); err != nil {
 			return nil, err
 		}
 		previous = n.Name
 		n.canonicalize()
+		if i > 0 {
+			data.WriteByte(',')
+		}
+		if err := encoder.Encode(&n); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+		data.Truncate(data.Len() - 1) // the encoder adds a newline
+		if data.Len()+len(treeEnd) > MaxTreeSize {
+			return nil, errTreeSize
+		}
 	}
-	data, err := json.Marshal(stored)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	if len(data) >= MaxTreeSize {
-		return nil, errTreeSize
-	}
-	return append(data, '\n'), nil
+	data.WriteString(treeEnd)
+	return data.Bytes(), nil
 }
+
+const (
+	treeEnd = "]}\n"
+	// usualNodeSize is enough for the encoding of a file with one chunk, in bytes.
+	usualNodeSize = 352
+)
 
 var errTreeSize = fmt.Errorf("%w: a directory has more than %d MiB of metadata", ErrInvalid, MaxTreeSize>>20)
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"syscall"
 
@@ -18,6 +19,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/runner"
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
 )
+
+// dataGCPercent limits the garbage of a backup or a restore. Most of the heap is the cache, which has an
+// entry for each file, and the default would take as much memory again from the guest's programs.
+const dataGCPercent = 40
 
 // serveData serves the requester's backups and restores on standard input and output.
 func serveData(s streams, args []string) (int, error) {
@@ -59,6 +64,7 @@ func serveData(s streams, args []string) (int, error) {
 	if err := freeze.Recover(ctx); err != nil {
 		return 0, err
 	}
+	debug.SetGCPercent(dataGCPercent)
 	return 0, data.Serve(ctx, data.Config{
 		Root: "/", State: filepath.Join(sandbox.StateDir, "data"),
 		HookTimeout: data.HookTimeout, PauseMemory: data.PauseMemory, RecentEntries: data.RecentEntries,
