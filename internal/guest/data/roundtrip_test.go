@@ -239,6 +239,28 @@ func TestRestoreNoticesOtherWriter(t *testing.T) {
 	require.ErrorContains(t, err, "/srv/other")
 }
 
+// Another process overwrites a chunk that a restore has written, with one byte or with another chunk of
+// the backup. The verification must notice it.
+func TestRestoreReadsChunksBack(t *testing.T) {
+	t.Parallel()
+	old, r, content := newMachine(t), newRepo(t), random(2*chunk)
+	old.write("/srv/a", content)
+	for i := range 900 { // the guest writes the first file before it asks for the last
+		old.write(fmt.Sprint("/srv/b/", i), fmt.Append(nil, i))
+	}
+	b := old.backup(r, "/srv")
+	for _, damage := range [][]byte{{content[0] + 1}, content[chunk:]} {
+		next := newMachine(t)
+		_, err := next.tryRestore(onLoad{r, func() error {
+			if _, err := os.Stat(next.path("/srv/a")); err == nil {
+				next.writeAt("/srv/a", 0, damage)
+			}
+			return nil
+		}}, b)
+		require.ErrorIs(t, err, transfer.ErrMismatch)
+	}
+}
+
 // A tree has more files than a window of the protocol. A second backup must need almost no traffic, and
 // a change of one file must send only that file and its directories.
 func TestManyFiles(t *testing.T) {
