@@ -96,6 +96,33 @@ func TestPauseScansRecentFiles(t *testing.T) {
 	require.Equal(t, 1, m.pauses())
 }
 
+// An idle file in a busy directory is deleted directly after the pause, which changes no other idle entry.
+func TestPauseNoticesDeletedIdleFile(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.RecentEntries = 0
+	m.write("/srv/old", random(10))
+	commit := func() { m.write("/srv/db", random(10)) }
+	m.backUpAround(newRepo(t), commit, commit, func() { require.NoError(t, os.RemoveAll(m.path("/srv/old"))) })
+}
+
+// On tmpfs, a write to a mapped page changes no timestamp. The file must be busy, however old it seems.
+func TestPauseScansFileWithoutTrustedVersion(t *testing.T) {
+	t.Parallel()
+	root, err := os.MkdirTemp("/dev/shm", "data-") //nolint:usetesting // t.TempDir may be on a disk
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(root)) })
+	m := newMachine(t)
+	m.Root, m.RecentEntries = root, 0
+	m.write("/srv/empty", nil)
+	m.write("/srv/mapped", random(10))
+	page := m.mapPage("/srv/mapped")
+	commit := func() { page[0]++ }
+	commit()
+	m.backUpAround(newRepo(t), commit, commit, commit)
+	require.Equal(t, 1, m.pauses())
+}
+
 // The next backup must find the same tree as a partial scan, and must not read the idle files again.
 func TestPartialScanKeepsTreeAndCache(t *testing.T) {
 	t.Parallel()
