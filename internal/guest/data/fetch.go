@@ -11,6 +11,10 @@ import (
 // maxFetches limits the blobs that a restore waits for. Each can keep one file open.
 const maxFetches = 768
 
+// maxFetchBytes limits the size of those blobs. The requester downloads only what the guest has asked for, so this is
+// the most that a restore can receive in one round trip to the storage.
+const maxFetchBytes = 32 << 20
+
 // fetch is a blob that a restore waits for.
 type fetch struct {
 	ref wire.Ref
@@ -34,7 +38,7 @@ func (f *fetcher) add(ctx context.Context, next fetch) error {
 	if len(f.queue)-f.asked == wire.MaxRefs/4 || f.batchSize >= 2*batchBytes {
 		err = f.ask()
 	}
-	for err == nil && (len(f.queue) >= maxFetches || f.queueSize >= maxPendingBytes) {
+	for err == nil && (len(f.queue) >= maxFetches || f.queueSize >= maxFetchBytes) {
 		err = f.handleOldest(ctx)
 	}
 	return err
