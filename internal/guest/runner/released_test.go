@@ -1,0 +1,36 @@
+package runner
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// migratingApp has a built image, a pulled image and a migration.
+func migratingApp(inputs string) spec {
+	return services("web: {image: '" + project.BuiltRepository + ":" + inputs + "'}, migrate: {image: 'app:1', command: exit 0 1, restart: 'no'}")
+}
+
+// The archive has the data and the Secret that the runner of 786b0219 left in this model, after it had deployed the
+// builds "a" and "b" of migratingApp.
+func TestReleasedStateStartsAndRollsBack(t *testing.T) {
+	g := newGuest(t)
+	const archive = "testdata/786b0219.tar.gz"
+	require.FileExists(t, archive) // The result cache does not notice the files that tar opens.
+	require.NoError(t, exec.Command("tar", "-xzf", archive, "-C", g.root).Run())
+	pinned := g.tags["app:1"]
+	g.push("app:1")
+
+	require.Equal(t, project.Succeeded, g.settle().Outcome)
+	require.Equal(t, []string{"start web"}, g.history, "the migration has already run")
+	require.Contains(t, g.d.images, "built-2")
+	running, err := g.linked(active)
+	require.NoError(t, err)
+	require.Contains(t, running.pins["app:1"], pinned)
+
+	g.deploy(migratingApp("a"), project.Succeeded)
+	require.Contains(t, g.d.images, "built-1")
+}
