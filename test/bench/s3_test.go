@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -26,7 +25,7 @@ func BenchmarkS3(b *testing.B) {
 	var downloads downloadMeter
 	listener, config := listenLocal(b), b.TempDir()
 	b.Cleanup(func() { _ = listener.Close() })
-	go downloads.serve(listener, strings.TrimPrefix(tests3.Start(b).Endpoint, "http://"))
+	go downloads.serve(listener, tests3.Start(b).DirectAddress)
 	for key, value := range map[string]string{
 		"url": "http://" + listener.Addr().String() + "/" + tests3.Bucket, "accessKeyID": tests3.AccessKeyID, "secretAccessKey": tests3.SecretAccessKey,
 	} {

@@ -1,11 +1,13 @@
 //go:build linux
 
-// Package tests3 runs SeaweedFS as a real S3 server on loopback. It requires bin/weed, which `make bin/weed` installs.
+// Package tests3 runs SeaweedFS as a real S3 server on loopback, behind a proxy that delays each request.
+// It requires bin/weed, which `make bin/weed` installs.
 package tests3
 
 import (
 	"fmt"
 	"net"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,8 +34,11 @@ const (
 
 // Server is a SeaweedFS process, which stops when the test ends.
 type Server struct {
-	// Endpoint has the form http://127.0.0.1:PORT.
+	*Proxy
+	// Endpoint is the URL of the proxy, in the form http://127.0.0.1:PORT.
 	Endpoint string
+	// DirectAddress reaches SeaweedFS without the proxy, and has the form 127.0.0.1:PORT.
+	DirectAddress string
 
 	dir  string
 	args []string
@@ -61,9 +66,13 @@ func Start(t testing.TB) *Server {
 		require.NoError(t, err)
 		s.args = append(s.args, "-"+flag+"="+port)
 		if flag == "s3.port" {
-			s.Endpoint = "http://" + address
+			s.DirectAddress = address
 		}
 	}
+	s.Proxy = newProxy(t, s.DirectAddress)
+	front := httptest.NewServer(s.Proxy)
+	t.Cleanup(front.Close)
+	s.Endpoint = front.URL
 	t.Cleanup(func() {
 		s.Stop()
 		if log, err := os.ReadFile(filepath.Join(s.dir, "log")); err == nil && t.Failed() {
@@ -104,7 +113,7 @@ func (s *Server) Resume(t testing.TB) {
 	require.NoError(t, cmd.Start(), "run make bin/weed")
 	s.cmd = cmd
 
-	client, err := minio.New(strings.TrimPrefix(s.Endpoint, "http://"), &minio.Options{
+	client, err := minio.New(s.DirectAddress, &minio.Options{
 		Creds: credentials.NewStaticV4(AccessKeyID, SecretAccessKey, ""), Region: "us-east-1", MaxRetries: 1,
 	})
 	require.NoError(t, err)
