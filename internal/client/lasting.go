@@ -13,6 +13,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -40,6 +41,8 @@ type LastingOptions struct {
 	TTL time.Duration
 	// DataPaths lists the directories to back up. It requires a TTL of zero.
 	DataPaths []string
+	// MaxBackupSize is data.maxSize. If it is nil, the limit suits the disk and the source of a clone.
+	MaxBackupSize *resource.Quantity
 	// Prepare is the script of data.prepare. It is optional.
 	Prepare string
 	// From is the backup that the guest starts with. It is optional.
@@ -101,6 +104,7 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 		data.From, data.RestoreToken = o.From.Value(), rand.Text()
 		if d, name := o.From.Source.Deployment, o.From.Source.Contract; d != nil && d.HasData(name) && d.Spec.BackupOf(name) != nil {
 			binding.SecretRef = d.Spec.BackupOf(name).SecretRef
+			raiseLimit(data, d.Declared(name).Data.SizeLimit())
 			if len(data.Paths) == 0 {
 				data.Paths = d.Declared(name).Data.Paths
 			}
@@ -111,9 +115,13 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 		return errors.New("--from requires --data, because the paths of the backup are not known")
 	case len(data.Paths) == 0 && o.Prepare != "":
 		return errors.New("--prepare requires --data: to run a script in a guest without data, use --user-data")
+	case len(data.Paths) == 0 && o.MaxBackupSize != nil:
+		return errors.New("--max-backup-size requires --data, which names the directories to back up")
 	case len(data.Paths) == 0:
 		return nil
 	}
+	raiseLimit(data, limitForDisk(c.Resources))
+	data.MaxSize = cmp.Or(o.MaxBackupSize, data.MaxSize)
 	words := []string{"mkdir", "-p"}
 	for i, dir := range data.Paths {
 		if err := v1alpha1.CheckDataPath(dir, data.Paths[:i]...); err != nil {

@@ -125,6 +125,9 @@ func (u *ProjectUpdate) backUp(ctx context.Context, g DeclaredGuest) (id string,
 
 // Update applies the revision in place, and then moves the project if the contract requires that.
 func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (*Deployment, error) {
+	if err := u.raiseLimitFirst(ctx, wanted.Data); err != nil {
+		return nil, err
+	}
 	if err := u.growFirst(ctx, wanted); err != nil {
 		return nil, fmt.Errorf("the project was not updated, because its guest must grow first: %w", err)
 	}

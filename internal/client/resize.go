@@ -3,28 +3,63 @@ package client
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Resize replaces a contract's guest with one of another size. Each field of size that is nil keeps its value.
-func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size v1alpha1.ComputeResources, o *DataOptions) (*DataResult, error) {
+// Size is a change of a contract's size. Each field that is nil keeps its value.
+type Size struct {
+	v1alpha1.ComputeResources
+	// MaxBackupSize is data.maxSize.
+	MaxBackupSize *resource.Quantity
+}
+
+func (s Size) changesGuest() bool { return s.ComputeResources != v1alpha1.ComputeResources{} }
+
+// Resized returns a copy of the contract with another size. A new disk raises data.maxSize, unless the user has set it.
+func (g DeclaredGuest) Resized(size Size, warn func(string)) *v1alpha1.Contract {
+	c := g.Deployment.Declared(g.Contract).DeepCopy()
+	switch suitable := limitForDisk(&size.ComputeResources); {
+	case c.Data == nil:
+	case size.MaxBackupSize != nil:
+		c.Data.MaxSize = size.MaxBackupSize
+	case limitFollowsDisk(c):
+		raiseLimit(c.Data, suitable)
+	case suitable > c.Data.SizeLimit():
+		warn(fmt.Sprintf("data.maxSize still limits the backups to %s; to raise it to twice the disk, run: kubectl infra resize %s --max-backup-size %s",
+			c.Data.MaxSize, g.args(), units.Bytes(suitable)))
+	}
+	if old := ptr.Deref(c.Resources, v1alpha1.ComputeResources{}); size.changesGuest() {
+		c.Resources = &v1alpha1.ComputeResources{CPU: cmp.Or(size.CPU, old.CPU), Memory: cmp.Or(size.Memory, old.Memory), Storage: cmp.Or(size.Storage, old.Storage)}
+	}
+	return c
+}
+
+// Resize replaces a contract's guest with one of another size. The guest stays if only data.maxSize changes.
+func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *DataOptions) (*DataResult, error) {
 	p, err := o.Contracts.declaredPair(ctx, g)
+	if err == nil && size.MaxBackupSize != nil {
+		err = g.requireData()
+	}
 	if err != nil {
 		return nil, err
 	}
-	edited, old := p.spec.DeepCopy(), ptr.Deref(p.spec.Resources, v1alpha1.ComputeResources{})
-	edited.Resources = &v1alpha1.ComputeResources{CPU: cmp.Or(size.CPU, old.CPU), Memory: cmp.Or(size.Memory, old.Memory), Storage: cmp.Or(size.Storage, old.Storage)}
+	edited := g.Resized(size, o.Warn)
 	isSize := func(r *v1alpha1.ComputeResources) bool { return equality.Semantic.DeepEqual(r, edited.Resources) }
+	keepsGuest := !size.changesGuest() || p.running() && isSize(p.spec.Resources) && isSize(p.current.Spec.Resources)
 	fate := "The guest declares no data, so it loses all its files."
 	switch {
-	case !p.running():
-	case isSize(p.spec.Resources) && isSize(p.current.Spec.Resources):
+	case keepsGuest && !equality.Semantic.DeepEqual(p.spec.Data, edited.Data):
+		return c.setBackupLimit(ctx, g, edited.Data.MaxSize, o)
+	case keepsGuest:
 		return &DataResult{Deployment: g.Deployment, Completed: true}, nil
-	case p.spec.Data != nil:
+	case p.running() && p.spec.Data != nil:
 		fate, err = "The guest loses all files outside "+p.paths()+".", p.checkHandover()
 	}
 	if p.running() {

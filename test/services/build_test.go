@@ -97,7 +97,9 @@ func TestBuild(t *testing.T) {
 
 	p.setBuildCommand(t, "true")
 	p.write(t, "app/version", "2")
-	require.Contains(t, p.deploy(t), "recreate miniflux: image built")
+	p.infra(t, "resize", "--max-backup-size=1Mi")
+	require.Contains(t, p.failToDeploy(t), "deploy --max-backup-size")
+	require.Contains(t, p.deploy(t, "--max-backup-size=60Gi"), "recreate miniflux: image built")
 	second := p.imageID(t)
 	expect("2", second)
 	require.Empty(t, p.ssh(t, "grep -rlsF "+buildSecret+" /srv /var/lib/infra-guest /run/infra-compose /run/secrets; true"))

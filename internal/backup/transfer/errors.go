@@ -13,6 +13,7 @@ var (
 	// ErrPathMissing means that the guest lacks a path in BackupOptions.Required.
 	ErrPathMissing = errors.New("a declared path is missing")
 	// ErrTooLarge means that the data exceeds MaxSize, or a limit on entries, depth or metadata.
+	// The error is a *TooLargeError if the guest has reported the size of the data.
 	ErrTooLarge = errors.New("the data is too large")
 	// ErrNoSpace means that the backup does not fit on the guest's disk. The error is a
 	// *NoSpaceError if the guest detected this before it fetched the data.
@@ -36,6 +37,19 @@ var (
 	// ErrGuest means that the guest reported any other failure.
 	ErrGuest = errors.New("the guest reported an error")
 )
+
+// TooLargeError wraps ErrTooLarge for data that exceeds MaxSize.
+type TooLargeError struct {
+	// Size is the total length of the files in bytes, as the guest reported it.
+	Size int64
+}
+
+func (e *TooLargeError) Error() string {
+	return fmt.Sprintf("the files have %d bytes, including holes and every hard link; raise data.maxSize", e.Size)
+}
+
+// Unwrap returns ErrTooLarge.
+func (e *TooLargeError) Unwrap() error { return ErrTooLarge }
 
 // NoSpaceError wraps ErrNoSpace, and has the sizes that the guest reported.
 type NoSpaceError struct {

@@ -248,6 +248,9 @@ func parseFailure(f wire.Frame) error {
 	if failure.Reason == wire.NoSpace && failure.Need > 0 {
 		return &NoSpaceError{Need: failure.Need, Have: max(failure.Have, 0)}
 	}
+	if failure.Reason == wire.TooLarge && failure.Need > 0 {
+		return &TooLargeError{Size: failure.Need}
+	}
 	reason := reasons[failure.Reason]
 	if reason == nil {
 		reason = ErrGuest

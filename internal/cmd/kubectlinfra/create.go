@@ -28,6 +28,7 @@ type createOptions struct {
 	checks        []string
 	from, prepare string
 	public, wait  bool
+	backupLimit   backupLimitFlag
 	ttl           time.Duration
 	dryRun        dryRunMode
 	output        string
@@ -70,6 +71,7 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 	o.addAccessFlags(cmd)
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, "TCP port of the guest to expose, such as 80 or http=8080. The host chooses the public port. You can repeat the flag.")
 	flags.StringArrayVar(&o.data, "data", nil, "Directory of the guest to back up, such as /var/lib/postgresql. You can repeat the flag.")
+	o.backupLimit.add(flags)
 	flags.StringVar(&o.prepare, "prepare", "", "File with a script that installs packages in each new guest, before the data arrives. It requires --data.")
 	flags.StringVar(&o.from, "from", "", `Start with the data of a backup: NAME[/CONTRACT]@ID, where ID can be "latest". --data defaults to the paths of that guest.`)
 	flags.StringArrayVar(&o.checks, "check", nil, "Check that must pass for the guest to be ready: a TCP port (8080), a port and an HTTP path (8080/healthz), "+
@@ -156,7 +158,7 @@ func (o *createOptions) contractName() string { return cmp.Or(o.contract, client
 
 // withData adds the flags about data, and returns the deployment.
 func (o *createOptions) withData(ctx context.Context, f *factory, lasting *client.LastingOptions) (_ *client.Deployment, err error) {
-	lasting.DataPaths = o.data
+	lasting.DataPaths, lasting.MaxBackupSize = o.data, o.backupLimit.size
 	if lasting.Prepare, err = readScript("--prepare", o.prepare, "a script"); err != nil {
 		return nil, err
 	}

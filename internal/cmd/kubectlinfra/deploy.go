@@ -81,6 +81,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.BoolVar(&o.build, "build", false, "Build every service that has a build, even if its image names a registry.")
 	flags.BoolVar(&o.rollback, "rollback", false, "Return to the last project that worked, with its images.")
 	o.addPlacementFlags(flags)
+	o.backupLimit.add(flags)
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, `Published TCP port that anyone can reach, such as 80 or http=8080. The host chooses the public port. You can repeat the flag. "" closes all.`)
 	flags.StringVar(&o.from, "from", "", `Start a new project with the data of a backup: NAME@ID, where ID can be "latest".`)
 	flags.BoolVar(&o.stopFirst, "stop-first", false, "In a move or a restore, end the old guest before the new one starts. Use this if the host has no room for both.")
@@ -128,6 +129,8 @@ type deployRun struct {
 	project  *compose.Project
 	stored   *client.Project
 	deployed *compose.Bundle
+	// before is the Infra as the command has found it, or nil. An update can replace stored.Infra.
+	before *client.Deployment
 	// credentials are those in the Secret.
 	credentials project.Credentials
 
@@ -148,7 +151,7 @@ func (r *deployRun) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.update = r.newUpdate()
+	r.before, r.update = r.stored.Infra, r.newUpdate()
 	defer r.update.Close()
 	if err := r.pack(ctx); err != nil {
 		return r.explain(ctx, err)

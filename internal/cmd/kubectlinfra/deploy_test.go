@@ -48,7 +48,8 @@ func TestDeployWithoutAGuest(t *testing.T) {
 		k.RunIn(t, r.out, "apply", "-f", "-")
 		return p.get(t, "blog")
 	}
-	first := apply("--memory 2Gi")
+	first := apply("--memory 2Gi --storage 40Gi")
+	require.Equal(t, "80Gi", first.Spec.Contracts[0].Data.MaxSize.String())
 	require.NotContains(t, fmt.Sprintf("%+v", first), "the-password")
 	require.Equal(t, v1alpha1.SecretReference{Namespace: "default", Name: "blog-compose"}, first.Spec.Secrets[0].SecretRef)
 	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run")...).out, "blog unchanged (dry run)")
@@ -65,7 +66,9 @@ func TestDeployWithoutAGuest(t *testing.T) {
 		o.Spec.Routes = []v1alpha1.Route{{Host: "blog.localhost", Contract: "guest", Port: 80}}
 	})
 	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run")...).err, "blog.localhost leads to port 80, which no service publishes")
-	second := apply("--cpu 2").Spec.Contracts[0]
+	second := apply("--cpu 2 --storage 60Gi").Spec.Contracts[0]
+	require.Equal(t, "120Gi", second.Data.MaxSize.String())
+	require.Equal(t, "7Gi", apply("--max-backup-size 7Gi").Spec.Contracts[0].Data.MaxSize.String())
 	require.Equal(t, []string{"/srv/compose", "/var/lib/docker/volumes", "/srv/old", "/srv/new"}, second.Data.Paths)
 	require.Equal(t, "2 2Gi", second.Resources.CPU.String()+" "+second.Resources.Memory.String())
 	p.refuses(t, "--from applies only to a new project", deploy+" --from blog@latest")

@@ -1,7 +1,6 @@
 package kubectlinfra
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,6 +44,8 @@ func (r *deployRun) infra(ctx context.Context) (*client.Deployment, error) {
 	}
 	d := view.AsDeployment(r.stored.Infra.Object.DeepCopyObject())
 	c, changed := d.Declared(client.GuestContract), r.cmd.Flags().Changed
+	size := client.Size{ComputeResources: guest.Resources, MaxBackupSize: r.backupLimit.size}
+	*c = *r.stored.Guest().Resized(size, func(message string) { r.warn("%s", message) })
 	for flag, apply := range map[string]func(){
 		"image": func() { c.Image = guest.Image }, "bidder": func() { c.BidderDIDs = guest.Bidders }, "port": func() { c.Ports = ports },
 		"architecture": func() { c.Architecture = guest.Architecture }, "isolation": func() { c.Isolation = guest.Isolation },
@@ -52,9 +53,6 @@ func (r *deployRun) infra(ctx context.Context) (*client.Deployment, error) {
 		if changed(flag) {
 			apply()
 		}
-	}
-	if size, old := guest.Resources, ptr.Deref(c.Resources, v1alpha1.ComputeResources{}); size != (v1alpha1.ComputeResources{}) {
-		c.Resources = &v1alpha1.ComputeResources{CPU: cmp.Or(size.CPU, old.CPU), Memory: cmp.Or(size.Memory, old.Memory), Storage: cmp.Or(size.Storage, old.Storage)}
 	}
 	if r.project != nil {
 		c.Data.Paths = r.project.DataPaths(c.Data.Paths)
@@ -66,6 +64,7 @@ func (r *deployRun) newInfra(ctx context.Context, guest client.GuestOptions, por
 	guest.UserData, guest.ReadyTimeout = compose.UserData, 0
 	o := &client.LastingOptions{
 		GuestOptions: guest, Name: r.Name, Ports: ports, Checks: []v1alpha1.Check{projectCheck}, Secret: &r.stored.SecretRef, Prepare: compose.Prepare,
+		MaxBackupSize: r.backupLimit.size,
 	}
 	var err error
 	if o.From, err = r.source(ctx, r.factory); err != nil {
@@ -179,7 +178,7 @@ func (r *deployRun) printOutcome(d *client.Deployment, sameProject, applied bool
 		outcome = "rolled back"
 	case sameProject && applied:
 		outcome = "started"
-	case sameProject && equality.Semantic.DeepEqual(d.Spec.Contracts, r.stored.Infra.Spec.Contracts):
+	case sameProject && equality.Semantic.DeepEqual(d.Spec.Contracts, r.before.Spec.Contracts):
 		outcome = "unchanged"
 	}
 	r.steps.show("")

@@ -177,7 +177,7 @@ func TestFullRepositoryNamesTheRemedy(t *testing.T) {
 	w.serve("a", "rows").Files[dataPath] = "more rows"
 	w.edit("a", func(c *v1alpha1.ComputeContract) { c.Spec.Data.MaxSize = new(resource.MustParse("100")) })
 	w.wait(time.Hour)
-	w.want("a", backedUp, v1alpha1.ReasonRepositoryFull, "100B; raise data.maxSize")
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryFull, "run `kubectl infra resize shop/db --max-backup-size 1Gi`")
 }
 
 // A scheduled backup hangs. Another guest must still be backed up, and a release must cancel the backup.
@@ -292,7 +292,7 @@ func TestFullRepositoryIsPruned(t *testing.T) {
 		a.Files[dataPath] = noise(byte(i), 8<<10)
 		w.wait(time.Hour)
 	}
-	w.want("a", backedUp, v1alpha1.ReasonOverdue, "raise data.maxSize")
+	w.want("a", backedUp, v1alpha1.ReasonOverdue, "--max-backup-size 1Gi")
 	w.wait(24 * time.Hour)
 	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"path"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
@@ -10,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -79,7 +81,7 @@ func explain(c *v1alpha1.ComputeContract, err error, fallback string) *problem {
 	case errors.Is(err, transfer.ErrPathMissing):
 		return problemf(v1alpha1.ReasonPathMissing, "%v", err)
 	case errors.Is(err, transfer.ErrTooLarge):
-		return problemf(v1alpha1.ReasonRepositoryFull, "%v", err)
+		return dataTooLarge(c, err)
 	case errors.Is(err, client.ErrAgentTooOld), errors.Is(err, transfer.ErrVersion):
 		return problemf(v1alpha1.ReasonAgentTooOld, "%v", err)
 	case isUnreachable(err):
@@ -107,11 +109,39 @@ func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 	case errors.Is(err, repository.ErrSuperseded):
 		return problemf(v1alpha1.ReasonSuperseded, "a newer guest owns the backups of %s; release this guest, or run backup --claim", name)
 	case errors.Is(err, repository.ErrFull):
-		return problemf(v1alpha1.ReasonRepositoryFull, "the backups of %s have reached %s; raise data.maxSize, or lower data.keepDays", name, units.FormatSize(c.Spec.Data.SizeLimit()))
+		return repositoryFull(c)
 	case errors.Is(err, repository.ErrDamaged), errors.Is(err, transfer.ErrIncomplete) && !compute.OwnsData(c):
 		return problemf(v1alpha1.ReasonRepositoryDamaged, "the backups of %s are damaged; check the storage with `restic check --read-data`, and set data.from to an intact backup if a restore fails: %v", name, err)
 	}
 	return nil
+}
+
+// raiseLimitCommand returns the command that makes room for a number of bytes and their history.
+func raiseLimitCommand(c *v1alpha1.ComputeContract, bytes int64) string {
+	name := c.Spec.Backup.Repository
+	if view.IsType(path.Dir(name)) {
+		name = "infra/" + name
+	}
+	return fmt.Sprintf("`kubectl infra resize %s --max-backup-size %s`", name, units.Bytes(compute.BackupLimitFor(bytes)))
+}
+
+func dataTooLarge(c *v1alpha1.ComputeContract, err error) *problem {
+	limit := c.Spec.Data.SizeLimit()
+	if data, ok := errors.AsType[*transfer.TooLargeError](err); ok {
+		return problemf(v1alpha1.ReasonRepositoryFull, "the data has %s, including holes and every hard link, but data.maxSize is %s; run %s",
+			units.FormatSize(data.Size), units.FormatSize(limit), raiseLimitCommand(c, max(data.Size, limit)))
+	}
+	// Agents up to 786b0219 report the size in the same way as the limits on entries and depth.
+	return problemf(v1alpha1.ReasonRepositoryFull, "%v; if the data has more than %s, run %s", err, units.FormatSize(limit), raiseLimitCommand(c, limit))
+}
+
+func repositoryFull(c *v1alpha1.ComputeContract) *problem {
+	limit, newest := c.Spec.Data.SizeLimit(), ""
+	if backups := compute.Data(c).Backups; len(backups) > 0 && backups[0].Size > 0 {
+		newest = fmt.Sprintf(", and the newest one has %s of data", units.FormatSize(backups[0].Size))
+	}
+	return problemf(v1alpha1.ReasonRepositoryFull, "the backups of %s have reached data.maxSize (%s)%s; run %s, or lower data.keepDays",
+		contractName(c), units.FormatSize(limit), newest, raiseLimitCommand(c, limit))
 }
 
 // repositoryMissing is the problem of an empty repository for a contract that may have had backups.

@@ -58,7 +58,7 @@ func (r *Runner) saveImage(ctx context.Context, pin string, room int64) error {
 		return err
 	}
 	if size := sizeOfFiles(work) + sizeOfFiles(r.state(imagesDir, blobsDir)); size > room {
-		return fmt.Errorf("the project's images would have %d MiB, which its backups have no room for: raise data.maxSize in the Infra", size>>20)
+		return fmt.Errorf("the project's images would have %d MiB, which its backups have no room for: raise data.maxSize with deploy --max-backup-size", size>>20)
 	}
 	if err := syncAll(work); err != nil {
 		return err

@@ -149,6 +149,9 @@ var otherRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Reason: v1alpha1.ReasonPrepareFailed}, Owner: backup,
 	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Read the log, and correct data.prepare with `kubectl edit`", Command: "logs NAME", Replaces: true},
 }, {
+	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Reason: v1alpha1.ReasonRepositoryFull}, Owner: backup,
+	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Raise the limit of the backups", Command: "resize NAME --max-backup-size SIZE"},
+}, {
 	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Reason: v1alpha1.ReasonSecretMissing}, Owner: backup,
 	Group: Data, Problem: Problem{Severity: Critical, Remedy: createSecret},
 }, {
@@ -157,6 +160,9 @@ var otherRules = []Rule{{
 }, {
 	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: v1alpha1.ReasonSuperseded}, Owner: backup,
 	Group: Data, Problem: Problem{Severity: Warning, Remedy: "If this guest has the data that you want to keep, make that data the newest backup", Command: "backup NAME --claim"},
+}, {
+	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: v1alpha1.ReasonRepositoryFull}, Owner: backup,
+	Group: Data, Problem: Problem{Severity: Warning, Remedy: "Back up less data, or raise the limit of the backups", Command: "resize NAME --max-backup-size SIZE"},
 }, {
 	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: v1alpha1.ReasonRepositoryDamaged}, Owner: backup,
 	Group: Data, Problem: Problem{
@@ -167,7 +173,7 @@ var otherRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionBackedUp, Except: harmlessDataReasons}, Owner: backup,
 	Group: Data, Problem: Problem{
 		Severity: Warning, Remedy: "Remove the cause, and take a backup", Command: "backup NAME",
-		Names: "BackupFailed, HookFailed, Inconsistent, LinkOutsidePaths, Overdue, PathMissing, RepositoryFull, RepositoryMissing, StorageUnavailable, WrongPassword",
+		Names: "BackupFailed, HookFailed, Inconsistent, LinkOutsidePaths, Overdue, PathMissing, RepositoryMissing, StorageUnavailable, WrongPassword",
 	},
 }, {
 	When: When{Condition: v1alpha1.ConditionReceiptCurrent, Status: isFalse}, Owner: requester,

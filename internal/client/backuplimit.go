@@ -1,0 +1,66 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/units"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// limitForDisk returns the data.maxSize that suits a guest's disk, or 0 if the host chooses the disk.
+func limitForDisk(size *v1alpha1.ComputeResources) int64 {
+	if size == nil || size.Storage == nil {
+		return 0
+	}
+	return compute.BackupLimitFor(size.Storage.Value())
+}
+
+// limitFollowsDisk reports whether data.maxSize is unset, or has the value that the contract's disk has given it.
+func limitFollowsDisk(c *v1alpha1.Contract) bool {
+	limit := c.Data.SizeLimit()
+	return c.Data.MaxSize == nil || limit > v1alpha1.DefaultBackupMaxSize && limit == limitForDisk(c.Resources)
+}
+
+func raiseLimit(data *v1alpha1.ContractData, bytes int64) {
+	if bytes > data.SizeLimit() {
+		data.MaxSize = units.Bytes(bytes)
+	}
+}
+
+// setBackupLimit changes data.maxSize without a new guest, and waits until the next backup has that limit.
+func (c *Client) setBackupLimit(ctx context.Context, g DeclaredGuest, limit *resource.Quantity, o *DataOptions) (*DataResult, error) {
+	edited := g.Deployment.Declared(g.Contract).DeepCopy()
+	edited.Data.MaxSize = limit
+	result, err := c.editContract(ctx, g, edited, o)
+	if err != nil {
+		return nil, err
+	}
+	return result, c.awaitResult(ctx, g.Contract, result, o, func(p *guestPair) (Progress, error) {
+		switch d := p.Deployment; {
+		case !p.running() || p.current.Spec.Data.SizeLimit() == edited.Data.SizeLimit():
+			return Progress{ready: true}, nil
+		case d.Status.ObservedGeneration < d.Meta.Generation:
+			return Progress{Step: "Waiting for the controller"}, nil
+		}
+		return blocked("data.maxSize is saved, but does not apply to the guest yet: see kubectl infra status " + g.Deployment.Name), nil
+	})
+}
+
+// raiseLimitFirst applies a higher data.maxSize before an update, because its builds and its backup can require that.
+func (u *ProjectUpdate) raiseLimitFirst(ctx context.Context, wanted *v1alpha1.ContractData) error {
+	g := u.Project.Guest()
+	if wanted.SizeLimit() <= g.Deployment.Declared(g.Contract).Data.SizeLimit() {
+		return nil
+	}
+	result, err := u.Client.setBackupLimit(ctx, g, wanted.MaxSize, u.Options)
+	if err != nil {
+		return fmt.Errorf("the project was not updated: %w", err)
+	}
+	u.report("Raised the limit of the backups to " + units.FormatSize(wanted.SizeLimit()))
+	u.Project.Infra = result.Deployment
+	return nil
+}
