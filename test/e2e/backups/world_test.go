@@ -67,10 +67,12 @@ func (h *host) startControllers(flags ...string) {
 		"--controllers=bidder,hosting", "--local-guests-dir="+h.guestsDir(), "--local-guests-for="+h.tenant, "--local-guests-address="+h.address)...)
 }
 
-func (h *host) endGuests() {
-	provider, err := local.New(supervisor.Config{Dir: h.guestsDir(), Agent: "infra-guest", StopGuestsOnExit: true})
-	require.NoError(h.t, err)
-	require.NoError(h.t, provider.Close())
+func (h *host) endGuests() { endLocalGuests(h.t, h.guestsDir()) }
+
+func endLocalGuests(t testing.TB, dir string) {
+	provider, err := local.New(supervisor.Config{Dir: dir, Agent: "infra-guest", StopGuestsOnExit: true})
+	require.NoError(t, err)
+	require.NoError(t, provider.Close())
 }
 
 // powerOff ends the host's processes and guests. The host publishes nothing about their end.
