@@ -403,7 +403,7 @@ FUZZTIME ?= 100000x
 fuzz: ## Run each fuzz target with mutated inputs (PKGS=…, FUZZTIME=1m for longer)
 	$(FAST_GC) hack/fuzz.sh $(FUZZTIME) $(PKGS)
 
-BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane ./test/bench/databases ./test/services,$(PKGS))
+BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane ./test/bench/databases ./test/e2e/backups ./test/services,$(PKGS))
 
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench

@@ -28,6 +28,7 @@ const (
 	Compose     = "Compose projects"
 	Builds      = "Builds"
 	Recovery    = "Recovery"
+	Distance    = "A distant bucket"
 	Notify      = "Notifications"
 	Names       = "HTTPS names"
 	Visitors    = "Visitors"
