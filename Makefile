@@ -321,7 +321,7 @@ e2e-helm: bin/helm bin/oldest-etcd $(CONTROL_PLANE) ## Upgrade and roll back the
 
 .PHONY: e2e-backups
 e2e-backups: needs-test needs-postgres user-namespaces bin/weed $(CONTROL_PLANE) ## Back up, move and recover real guests, report their problems, and test S3 with SeaweedFS (requires micromamba)
-	$(E2E_TEST) ./test/e2e/backups ./internal/backup/...
+	$(E2E_TEST) -timeout 30m ./test/e2e/backups ./internal/backup/...
 
 .PHONY: e2e-oldest-kubernetes
 e2e-oldest-kubernetes: $(OLDEST_KUBE)/bin/kube-apiserver ## Run e2e-control-planes and e2e-guests on the oldest supported Kubernetes (requires micromamba)

@@ -66,9 +66,12 @@ func compare(what string, ours measure.Times, baseline string, theirs time.Durat
 }
 
 func (m *ownMachine) planRow(what string, guests int, budget time.Duration) measure.Row {
-	for n := range guests {
-		m.createDatabase(fmt.Sprint("db", n), "", benchSnapshots)
+	names := make([]string, guests)
+	for n := range names {
+		names[n] = fmt.Sprint("db", n)
+		m.createDatabase(names[n], "", 0)
 	}
+	m.backUp(benchSnapshots, names...)
 	m.bucket.SetDelay(benchDelay)
 	m.lose()
 	var times measure.Times

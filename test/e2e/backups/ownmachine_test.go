@@ -88,7 +88,13 @@ END
 // createDatabase creates a guest that runs sqliteUserData and then a script, and takes a number of backups.
 func (m *ownMachine) createDatabase(name, script string, backups int) {
 	m.plugin("create", name, "--data=/srv/db", "--user-data", m.WriteFile("user-data", sqliteUserData+script))
-	m.Shell(fmt.Sprintf("for n in $(seq %d); do kubectl-infra backup %s --quiet; done", backups, name))
+	m.backUp(backups, name)
+}
+
+// backUp takes a number of backups of each guest. The guests do not wait for each other.
+func (m *ownMachine) backUp(backups int, names ...string) {
+	const script = `echo %s | xargs -n 1 -P 0 sh -ec 'for n in $(seq %d); do kubectl-infra backup "$0" --quiet; done'`
+	m.Shell(fmt.Sprintf(script, strings.Join(names, " "), backups))
 }
 
 // digest checks a database, and returns a hash of its first rows.
