@@ -47,7 +47,7 @@ const (
 // backupSetup consists of a requester, a host with local guests, and a server for restic.
 type backupSetup struct {
 	*twoInstallations
-	// guestLink connects the requester to the guests, and resticLink connects the guests to resticServer.
+	// guestLink connects the requester to the guests, and resticLink connects the guests to testrestic.Server.
 	guestLink, resticLink uplink
 	// The addresses resticNear and resticFar reach the server with and without resticLink.
 	resticNear, resticFar string
@@ -65,7 +65,7 @@ func startBackupSetup(b *testing.B, requesterFlags ...string) *backupSetup {
 		b.Cleanup(func() { _ = listener.Close() })
 		go s.guestLink.serve(listener, net.JoinHostPort(guestAddress, strconv.Itoa(port)))
 	}
-	server, listener := httptest.NewServer(resticServer(b.TempDir())), listenLocal(b)
+	server, listener := httptest.NewServer(testrestic.Server(b.TempDir())), listenLocal(b)
 	b.Cleanup(func() {
 		_ = listener.Close()
 		server.Close()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testinstallation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
+	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
 	"socialweb.computer/infra-apiserver/internal/testutil/tests3"
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
@@ -166,12 +168,21 @@ func BenchmarkRecover(b *testing.B) {
 		do()
 		return time.Since(begin)
 	}
-	var ours, theirs measure.Times
+	restic, err := exec.LookPath("restic")
+	require.NoError(b, err)
+	server := httptest.NewServer(testrestic.Server(storage))
+	defer server.Close()
+	var ours, theirs, inside measure.Times
 	for range 3 {
 		m.die(b)
 		m = newOwnMachine(b, pds, "", "--backups", storage)
 		m.plugin(b, "run", "--", "true") // The first guest also waits for its image.
 		start := timed(func() { m.plugin(b, "create", "empty") })
+		m.plugin(b, "scp", restic, password, "empty:/root/")
+		inside = append(inside, start+timed(func() {
+			m.plugin(b, "ssh", "empty", "-R", "127.0.0.1:8000:"+server.Listener.Addr().String(), "--", "cd /root && ./restic -r rest:http://127.0.0.1:8000/default/big/guest "+
+				"--no-cache --no-lock --password-file restic.password restore latest --target restored && sync -f restored")
+		}))
 		m.plugin(b, "delete", "empty")
 		theirs = append(theirs, start+timed(func() {
 			m.Shell(fmt.Sprintf("restic -r %s/default/big/guest --no-cache --password-file %s restore latest --target restored; sync -f restored", storage, password))
@@ -183,7 +194,12 @@ func BenchmarkRecover(b *testing.B) {
 		What: "Recovery of 1 GiB", Ours: measure.Round(ours.Median()).String(), Theirs: fmt.Sprintf("a new guest and restic restore: %s", measure.Round(theirs.Median())),
 		Ratio: ours.Median().Seconds() / theirs.Median().Seconds(), Goal: "≤ 1.25",
 	}
+	floor := measure.Row{
+		What: "Recovery of 1 GiB against restic in the guest", Ours: row.Ours, Theirs: fmt.Sprintf("a new guest and restic restore in it: %s", measure.Round(inside.Median())),
+		Ratio: ours.Median().Seconds() / inside.Median().Seconds(), Goal: row.Goal,
+	}
+	floor.Log(b)
 	if row.Log(b); *reportPath != "" {
-		require.NoError(b, measure.Report(*reportPath, machine, &measure.Section{Title: measure.Recovery, Rows: []measure.Row{row}, Intro: fmt.Sprintf("Measured on %s.", machine)}))
+		require.NoError(b, measure.Report(*reportPath, machine, &measure.Section{Title: measure.Recovery, Rows: []measure.Row{row, floor}, Intro: fmt.Sprintf("Measured on %s.", machine)}))
 	}
 }

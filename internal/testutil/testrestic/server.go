@@ -1,22 +1,24 @@
-package bench
+package testrestic
 
 import (
 	"encoding/json"
 	"errors"
 	"io"
-	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 )
 
-// resticServer serves the repositories in a directory with version 2 of restic's REST protocol. Debian
+// Server serves the repositories in a directory with version 2 of restic's REST protocol. Debian
 // does not package restic's own server.
-type resticServer string
+type Server string
 
-func (s resticServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	path := filepath.Join(string(s), filepath.Clean(r.URL.Path))
+	if dir, name := filepath.Split(path); filepath.Base(dir) == "data" && len(name) > 2 {
+		path = filepath.Join(dir, name[:2], name) // A repository in a directory has this layout.
+	}
 	var err error
 	switch isDir := strings.HasSuffix(r.URL.Path, "/"); {
 	case r.Method == http.MethodPost && isDir: // Each upload creates its own directory.
@@ -44,8 +46,12 @@ func storeUpload(path string, body io.Reader) error {
 }
 
 func listUploads(w http.ResponseWriter, dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	pattern := "*"
+	if filepath.Base(dir) == "data" {
+		pattern = "*/*"
+	}
+	entries, err := filepath.Glob(filepath.Join(dir, pattern))
+	if err != nil {
 		return err
 	}
 	type file struct {
@@ -54,7 +60,7 @@ func listUploads(w http.ResponseWriter, dir string) error {
 	}
 	files := []file{}
 	for _, entry := range entries {
-		info, err := entry.Info()
+		info, err := os.Stat(entry)
 		if err != nil {
 			return err
 		}
