@@ -28,6 +28,7 @@ func (c completedConfig) installRecovery(resources map[string]rest.Storage) {
 	server.Contracts, _ = resources["computecontracts"].(rest.Creater)
 	server.SSH, _ = resources["computecontracts/ssh"].(*computecontract.SSHREST)
 	server.ValidateContract = c.validateContract
+	server.Workspaces = c.extra.Workspaces
 	server.Authorizer, server.Stopping = c.generic.Authorization.Authorizer, c.generic.ShutdownInitiatedNotify()
 	server.Install(resources)
 }

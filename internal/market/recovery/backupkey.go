@@ -16,13 +16,12 @@ const SubresourceBackupKey = "backupkey"
 
 // BackupKeyResponse contains the default passwords of a workspace's backups.
 type BackupKeyResponse struct {
-	// Passwords has one entry for each recovery key. The first entry belongs to the server's own key.
+	// Passwords has one entry for each recovery key. The first entry belongs to the key of new repositories.
 	Passwords []string `json:"passwords"`
 }
 
 // BackupPasswords returns the default passwords of the workspace's backups. New repositories use the
-// first password. The other passwords open the repositories of installations whose recovery keys
-// were imported.
+// first password. The other passwords open the repositories that were created with other keys.
 func (c Client) BackupPasswords(ctx context.Context) ([]string, error) {
 	var response BackupKeyResponse
 	// Disable logging, because client-go would log the response body at high verbosity.

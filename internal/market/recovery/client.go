@@ -73,13 +73,20 @@ type KeyRequest struct {
 	Import [][]byte `json:"import,omitempty"`
 	// Check asks only for KeyResponse.NeverExported.
 	Check bool `json:"check,omitempty"`
+	// Use makes one of the imported keys the key of new guests and repositories. Only the first such request has an
+	// effect, and none has behind kcp. An earlier server refuses this field and the following ones.
+	Use []byte `json:"use,omitempty"`
+	// UseOwn selects the server's own key instead, which no later request changes.
+	UseOwn bool `json:"useOwn,omitempty"`
+	// Saved means that no guest or repository needs other keys than the imported ones. It ends NeverExported.
+	Saved bool `json:"saved,omitempty"`
 }
 
 // KeyResponse contains the exported keys, or the number of imported keys that were new.
 type KeyResponse struct {
 	Keys  [][]byte `json:"keys,omitempty"`
 	Added int      `json:"added,omitempty"`
-	// NeverExported is true if nobody has exported the server's own key. It is false for a key of an earlier release.
+	// NeverExported is true if the server uses a key that the user may not have. It is false for a key of an earlier release.
 	NeverExported bool `json:"neverExported,omitempty"`
 }
 

@@ -2,8 +2,6 @@ package recoveryapi
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,7 +15,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
 )
@@ -43,6 +40,8 @@ type Server struct {
 	ValidateContract func(ctx context.Context, options *metav1.CreateOptions) rest.ValidateObjectFunc
 	// Authorizer checks the permissions that a subresource requires in addition to its own.
 	Authorizer authorizer.Authorizer
+	// Workspaces is true behind kcp, where all tenants share the recovery key.
+	Workspaces bool
 	// Stopping is closed when the API server begins to shut down.
 	Stopping <-chan struct{}
 
@@ -130,31 +129,4 @@ func (s *Server) takeOver(ctx context.Context, name string, _ none) (any, error)
 	}
 	klog.FromContext(ctx).Info("Took over as the account's executor", "atprotorepo", klog.KRef(workspaceOf(ctx), name))
 	return none{}, nil
-}
-
-// keys exports the key ring or adds keys to it. The keys grant access to the guests of every
-// workspace, so this subresource is available only in the operator's workspace.
-func (s *Server) keys(ctx context.Context, name string, request recovery.KeyRequest) (any, error) {
-	if workspaceOf(ctx) != workspaces.Default {
-		return nil, apierrors.NewForbidden(v1alpha1.Resource("computecontracts/"+recovery.SubresourceKey), name,
-			errors.New("recovery keys are not available in a workspace: ask the operator of the server"))
-	}
-	if name != recovery.AllContracts {
-		return nil, apierrors.NewBadRequest(fmt.Sprintf("name %q: a recovery key applies to all ComputeContracts, use %q", name, recovery.AllContracts))
-	}
-	if request.Check {
-		never, err := s.Secrets.NeverExported(ctx, computecontract.AuthoritySecret)
-		return recovery.KeyResponse{NeverExported: never}, err
-	}
-	if request.Import == nil {
-		keys, err := s.Secrets.Export(ctx, computecontract.AuthoritySecret)
-		return recovery.KeyResponse{Keys: keys}, err
-	}
-	for i, key := range request.Import {
-		if len(key) != etcdstore.SecretSize {
-			return nil, apierrors.NewBadRequest(fmt.Sprintf("import[%d] has %d bytes instead of %d: use the output of `kubectl infra recovery-key export`", i, len(key), etcdstore.SecretSize))
-		}
-	}
-	added, err := s.Secrets.AddToRing(ctx, computecontract.AuthoritySecret, request.Import)
-	return recovery.KeyResponse{Added: added}, err
 }

@@ -17,8 +17,16 @@ const SecretSize = 32
 
 func (s *Secrets) ringPrefix(name string) string { return s.Prefix + "/secrets/" + name + "/" }
 
-// Ring returns the secret with the given name, followed by the secrets that were imported from
-// other installations.
+// currentKey returns the key of a pointer into the ring. Its value is the digest of a secret.
+func (s *Secrets) currentKey(name string) string { return s.Prefix + "/current/" + name }
+
+func digestOf(secret []byte) string {
+	digest := sha256.Sum256(secret)
+	return hex.EncodeToString(digest[:16])
+}
+
+// Ring returns the secret with the given name, and the secrets that were imported from other installations.
+// The current secret comes first. Until MakeCurrent selects another one, that is the installation's own.
 func (s *Secrets) Ring(ctx context.Context, name string) ([][]byte, error) {
 	own, err := s.Secret(ctx, name)
 	if err != nil {
@@ -38,7 +46,46 @@ func (s *Secrets) Ring(ctx context.Context, name string) ([][]byte, error) {
 		}
 		ring = append(ring, secret)
 	}
+	if len(ring) == 1 {
+		return ring, nil
+	}
+	pointer, err := s.Etcd.Get(ctx, s.currentKey(name))
+	if err != nil {
+		return nil, fmt.Errorf("read key ring %s: %w", name, err)
+	}
+	for i, secret := range ring {
+		if len(pointer.Kvs) > 0 && digestOf(secret) == string(pointer.Kvs[0].Value) {
+			ring[0], ring[i] = secret, ring[0]
+			break
+		}
+	}
 	return ring, nil
+}
+
+// MakeCurrent selects a secret of the ring, unless an earlier call or KeepOwn has selected one. No stored secret
+// changes. The ring then counts as never exported, because an earlier export lacks that secret.
+func (s *Secrets) MakeCurrent(ctx context.Context, name string, secret []byte) error {
+	own, err := s.Secret(ctx, name)
+	if err != nil || bytes.Equal(own, secret) {
+		return err
+	}
+	_, err = s.Etcd.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(s.currentKey(name)), "=", 0)).
+		Then(clientv3.OpPut(s.currentKey(name), digestOf(secret)), clientv3.OpPut(s.unexportedKey(name), "")).Commit()
+	return err
+}
+
+// KeepOwn makes the installation's own secret the current one for good. If that is a change, the ring counts as never exported.
+func (s *Secrets) KeepOwn(ctx context.Context, name string) error {
+	own, err := s.Secret(ctx, name)
+	if err != nil {
+		return err
+	}
+	pointer, err := s.Etcd.Get(ctx, s.currentKey(name))
+	if err != nil || len(pointer.Kvs) > 0 && string(pointer.Kvs[0].Value) == digestOf(own) {
+		return err
+	}
+	_, err = s.Etcd.Txn(ctx).Then(clientv3.OpPut(s.currentKey(name), digestOf(own)), clientv3.OpPut(s.unexportedKey(name), "")).Commit()
+	return err
 }
 
 // AddToRing stores the secrets that the ring does not contain yet, and returns how many it stored.
@@ -51,8 +98,7 @@ func (s *Secrets) AddToRing(ctx context.Context, name string, secrets [][]byte) 
 		if slices.ContainsFunc(ring, func(known []byte) bool { return bytes.Equal(known, secret) }) {
 			continue
 		}
-		digest := sha256.Sum256(secret)
-		key := s.ringPrefix(name) + hex.EncodeToString(digest[:16])
+		key := s.ringPrefix(name) + digestOf(secret)
 		sealed, err := s.seal(ctx, key, secret)
 		if err == nil {
 			_, err = s.Etcd.Put(ctx, key, string(sealed))

@@ -1,16 +1,14 @@
 package computecontract
 
 import (
+	"cmp"
 	"context"
-	"crypto/ed25519"
-	"crypto/hkdf"
-	"crypto/sha256"
 	"errors"
-	"strings"
 
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -20,7 +18,7 @@ const AuthoritySecret = "ssh-authority"
 var errNoKey = errors.New("the key ring lacks the key of this adopted guest: add it with `kubectl infra recovery-key import`")
 
 // keyRing is an optional extension of the Secrets interface. It also provides the secrets that were
-// imported from other installations.
+// imported from other installations, with the current secret first.
 type keyRing interface {
 	Ring(ctx context.Context, name string) ([][]byte, error)
 }
@@ -35,42 +33,32 @@ func (r *SSHREST) CanLogIn(ctx context.Context, c *socialweb.ComputeContract) (b
 	return err == nil, err
 }
 
-// authority returns the SSH certificate authority of one contract. An adopted guest still trusts
-// the authority of the ComputeContract that originally requested the guest. That authority may be
-// derived from any secret in the key ring.
+// authority returns the SSH certificate authority of one contract. A guest keeps trusting the authority
+// with which it was requested, which may be derived from any secret in the key ring. An adopted guest
+// trusts that of the ComputeContract that originally requested it. A new guest gets the ring's current secret.
 func (r *SSHREST) authority(ctx context.Context, c *socialweb.ComputeContract) (ssh.Signer, error) {
-	if c.Status.AuthorityID == "" {
-		secret, err := r.secrets.Secret(ctx, AuthoritySecret)
-		if err != nil {
+	workspace, _ := workspaces.From(ctx)
+	id, trusted := cmp.Or(c.Status.AuthorityID, string(c.UID)), ""
+	if c.Status.Attempt != nil {
+		trusted = c.Status.Attempt.AuthorizedKey
+	}
+	own, err := r.secrets.Secret(ctx, AuthoritySecret)
+	if err != nil {
+		return nil, err
+	}
+	secrets := [][]byte{own} // It is cached, so most logins do not read the ring.
+	signer := authorizedkey.Find(trusted, secrets, workspace, id)
+	if ring, ok := r.secrets.(keyRing); ok && signer == nil {
+		if secrets, err = ring.Ring(ctx, AuthoritySecret); err != nil {
 			return nil, err
 		}
-		return deriveAuthority(ctx, secret, string(c.UID))
+		signer = authorizedkey.Find(trusted, secrets, workspace, id)
 	}
-	ring, ok := r.secrets.(keyRing)
-	if !ok || c.Status.Attempt == nil {
+	switch {
+	case signer != nil:
+		return signer, nil
+	case c.Status.AuthorityID != "":
 		return nil, errNoKey
 	}
-	secrets, err := ring.Ring(ctx, AuthoritySecret)
-	if err != nil {
-		return nil, err
-	}
-	for _, secret := range secrets {
-		signer, err := deriveAuthority(ctx, secret, c.Status.AuthorityID)
-		if err != nil || strings.HasSuffix(c.Status.Attempt.AuthorizedKey, " "+line(signer.PublicKey())) {
-			return signer, err
-		}
-	}
-	return nil, errNoKey
-}
-
-// deriveAuthority derives an SSH certificate authority from a secret, an ID and the context's
-// workspace. Including the workspace prevents one workspace from adopting another workspace's
-// guest.
-func deriveAuthority(ctx context.Context, secret []byte, id string) (ssh.Signer, error) {
-	workspace, _ := workspaces.From(ctx)
-	seed, err := hkdf.Key(sha256.New, secret, nil, "ssh authority of "+workspace+"/"+id, ed25519.SeedSize)
-	if err != nil {
-		return nil, err
-	}
-	return ssh.NewSignerFromKey(ed25519.NewKeyFromSeed(seed))
+	return authorizedkey.Derive(secrets[0], workspace, id)
 }
