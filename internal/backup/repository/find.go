@@ -14,8 +14,8 @@ import (
 // maxSearched limits the directories of one level that List searches.
 const maxSearched = 100_000
 
-// List returns the directories of a location that contain a repository, in order. It searches up to depth levels, and
-// does not list the files below a repository's top directory.
+// List returns the directories of a location that contain a repository or its remains, in order. It searches up to depth
+// levels, and does not list the files below a repository's top directory.
 func List(ctx context.Context, location storage.Backend, depth int) (found []string, _ error) {
 	for level := []string{"."}; depth >= 0; depth-- {
 		var next []string
@@ -24,7 +24,8 @@ func List(ctx context.Context, location storage.Backend, depth int) (found []str
 			names, err := location.Children(ctx, level[i])
 			mu.Lock()
 			defer mu.Unlock()
-			if level[i] != "." && slices.Contains(names, configFile) {
+			lostConfig := depth == 0 && slices.Contains(names, snapshotsDir+"/")
+			if level[i] != "." && slices.Contains(names, configFile) || lostConfig {
 				found = append(found, level[i])
 				return err
 			}

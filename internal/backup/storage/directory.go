@@ -82,7 +82,7 @@ func (d directory) write(ctx context.Context, name string, data []byte, publish 
 		return err
 	}
 	if err := d.mkdir(path.Dir(name)); err != nil {
-		return unavailable(err)
+		return unwritable(err)
 	}
 	// Only packs are refused, because pruning must write locks and an index before it can free space.
 	if isPack(name) && !mayUseReserve(ctx) {
@@ -93,7 +93,7 @@ func (d directory) write(ctx context.Context, name string, data []byte, publish 
 	}
 	f, err := os.CreateTemp(filepath.Dir(target), temporaryPrefix)
 	if err != nil {
-		return unavailable(err)
+		return unwritable(err)
 	}
 	defer func() { _ = os.Remove(f.Name()) }()
 	if _, err = f.Write(data); err == nil {

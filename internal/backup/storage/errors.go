@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"syscall"
 )
 
@@ -17,6 +18,8 @@ var (
 	ErrUnreadable = errors.New("the disk cannot read the file")
 	// ErrNoSpace accompanies ErrUnavailable if the location has no space for a file.
 	ErrNoSpace = errors.New("it has no space")
+	// ErrReadOnly accompanies ErrUnavailable if the location does not permit a write or a removal.
+	ErrReadOnly = errors.New("cannot write to it")
 	// ErrInvalidLocation means that a url, a key or a file name is malformed.
 	ErrInvalidLocation = errors.New("invalid backup location")
 )
@@ -26,6 +29,14 @@ func unavailable(err error) error {
 		err = fmt.Errorf("%w: %w; free some space, or use another location", ErrNoSpace, err)
 	}
 	return fmt.Errorf("%w: %w", ErrUnavailable, err)
+}
+
+// unwritable is like unavailable, for a failed change of a directory.
+func unwritable(err error) error {
+	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("%w: %w", ErrReadOnly, err)
+	}
+	return unavailable(err)
 }
 
 func notFound(name string) error { return fmt.Errorf("%s: %w", name, ErrNotFound) }

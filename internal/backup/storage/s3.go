@@ -158,6 +158,15 @@ func (s *s3) fail(ctx context.Context, err error) error {
 	return unavailable(errors.New(answer))
 }
 
+// failWrite is like fail, but recognizes a key that may only read.
+func (s *s3) failWrite(ctx context.Context, err error) error {
+	if minio.ToErrorResponse(err).Code != minio.AccessDenied {
+		return s.fail(ctx, err)
+	}
+	return unavailable(fmt.Errorf("%w: %s answered with status %d (%s); check the keys, and their permissions to write and delete in the bucket %q",
+		ErrReadOnly, s.client.EndpointURL().Host, statusOf(err), minio.AccessDenied, s.bucket))
+}
+
 func (s *s3) Save(ctx context.Context, name string, data []byte) error {
 	return s.put(ctx, name, data, false)
 }
@@ -197,7 +206,7 @@ func (s *s3) put(ctx context.Context, name string, data []byte, exclusive bool) 
 	case exclusive && status == http.StatusNotImplemented:
 		return s.put(ctx, name, data, false)
 	}
-	return s.fail(ctx, err)
+	return s.failWrite(ctx, err)
 }
 
 func (s *s3) Load(ctx context.Context, name string, offset, length int64) ([]byte, error) {
@@ -301,5 +310,5 @@ func (s *s3) Remove(ctx context.Context, name string) error {
 		_, err := s.List(ctx, name)
 		return err
 	}
-	return s.fail(ctx, err)
+	return s.failWrite(ctx, err)
 }

@@ -169,3 +169,16 @@ func TestS3RedactsAShortKeyOnlyAsAWholeWord(t *testing.T) {
 	got := matchKeys("e", testSecret).ReplaceAllString("refused e, 3D"+testSecret+"s", redacted)
 	require.Equal(t, "refused REDACTED, 3DREDACTEDs", got)
 }
+
+func TestS3RecognizesAReadOnlyKey(t *testing.T) {
+	t.Parallel()
+	for _, denied := range []string{http.MethodPut, http.MethodDelete} {
+		b := mustS3(t, s3Config(serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == denied {
+				w.WriteHeader(http.StatusForbidden)
+				fmt.Fprint(w, "<Error><Code>AccessDenied</Code></Error>")
+			}
+		})))
+		require.ErrorIs(t, CheckWritable(t.Context(), b), ErrReadOnly, denied)
+	}
+}

@@ -83,7 +83,10 @@ func (s *setup) copyBackups(ctx context.Context, sources map[string]storage.Back
 		}
 		for _, name := range names {
 			j := job{name, storage.Sub(sources[source], name), storage.Sub(s.location, name)}
-			if err := repository.CheckMirror(ctx, j.from, j.to); err != nil {
+			if err := repository.CheckMirror(ctx, j.from, j.to); errors.Is(err, storage.ErrNotFound) {
+				s.line("Skipped", "%s, because it has lost its file config", name)
+				continue
+			} else if err != nil {
 				return fmt.Errorf("%s cannot be copied: %w; choose an empty prefix or directory", name, err)
 			}
 			jobs = append(jobs, j)

@@ -11,17 +11,17 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 const (
-	// verifiedBytes is how much of a backup's contents a query reads. The restore verifies the rest.
-	verifiedBytes = 32 << 20
 	// searchTimeout limits the search for an intact backup, which only adds advice to a failure.
 	searchTimeout = time.Minute
 	// activeArchive is the revision of a Compose project that its guest has started last.
@@ -41,6 +41,9 @@ func Answer(ctx context.Context, places Storage, workspace string, q recovery.Ba
 	case err != nil:
 		return answer, err
 	case q.Contract != "":
+		if q.Inspect != nil && q.Inspect.OnlyPasswords {
+			passwords = nil
+		}
 		return describeRepository(ctx, storage.Sub(location, v1alpha1.BackupRepository(q.Name, q.Contract)), slices.Concat(passwords, q.Passwords), q)
 	}
 	depth := repositoryDepth
@@ -57,9 +60,9 @@ func Answer(ctx context.Context, places Storage, workspace string, q recovery.Ba
 }
 
 func describeRepository(ctx context.Context, backend storage.Backend, passwords []string, q recovery.BackupRequest) (answer recovery.BackupAnswer, err error) {
-	repo, err := repository.Open(ctx, backend, passwords, repository.Options{})
+	repo, err := repository.Open(ctx, storage.ReadOnly(backend), passwords, repository.Options{})
 	switch {
-	case errors.Is(err, repository.ErrNotFound):
+	case errors.Is(err, repository.ErrNotFound) && !q.Verify:
 		return answer, nil
 	case errors.Is(err, repository.ErrWrongPassword):
 		return answer, fmt.Errorf("%w; import the recovery key of the installation that wrote these backups, or name their Secret with --secret", err)
@@ -72,33 +75,81 @@ func describeRepository(ctx context.Context, backend storage.Backend, passwords 
 		return answer, err
 	}
 	snapshots = slices.DeleteFunc(snapshots, func(s repository.Snapshot) bool { return !s.CopyOf.IsZero() })
-	if len(snapshots) == 0 {
+	if len(snapshots) == 0 && q.Verify {
+		return answer, repository.ErrSnapshotNotFound
+	} else if len(snapshots) == 0 {
 		return answer, nil
 	}
-	chosen := snapshots[max(0, slices.IndexFunc(snapshots, func(s repository.Snapshot) bool { return !s.Inconsistent }))]
-	if q.From != "" {
-		if chosen, err = snapshots.Find(q.From); err != nil {
-			return answer, err
-		}
-	}
-	if q.Verify {
-		if err := verify(ctx, repo, chosen, snapshots); err != nil {
-			return answer, err
-		}
-	}
-	if q.ReadSecret {
-		answer.SealedSecret, err = sealedSecret(ctx, repo, chosen, passwords[answer.KeyIndex])
+	manifest, err := readManifest(ctx, repo, snapshots)
+	if err != nil {
 		return answer, err
 	}
-	answer.Award = snapshots[0].Award
+	chosen, err := chooseForQuery(snapshots, manifest, q)
+	if err == nil && q.Verify {
+		err = verify(ctx, repo, *chosen.snapshot, snapshots)
+	}
+	if err == nil && q.Inspect != nil && q.Inspect.Write {
+		err = storage.CheckWritable(ctx, backend)
+	}
+	if err != nil {
+		return answer, err
+	}
+	if q.Inspect != nil {
+		answer.Report = reportOf(chosen)
+	}
+	if q.ReadSecret {
+		answer.SealedSecret, err = sealedSecret(ctx, repo, *chosen.snapshot, passwords[answer.KeyIndex])
+		return answer, err
+	}
+	answer.Award, answer.Manifest = snapshots[0].Award, manifest
 	for part := range slices.Chunk(snapshots[:min(len(snapshots), recovery.MaxAnsweredBackups)], v1alpha1.MaxListedBackups) {
 		answer.Backups = append(answer.Backups, listed(part)...)
 	}
-	manifest, err := repo.Manifest(ctx, snapshots)
-	if err == nil && manifest != "" && len(manifest) <= maxManifestBytes {
-		err = json.Unmarshal([]byte(manifest), &answer.Manifest)
+	return answer, nil
+}
+
+// readManifest returns nil if no snapshot has a manifest.
+func readManifest(ctx context.Context, repo *repository.Repository, snapshots repository.Snapshots) (manifest *v1alpha1.Infra, _ error) {
+	text, err := repo.Manifest(ctx, snapshots)
+	if err == nil && text != "" && len(text) <= maxManifestBytes {
+		err = json.Unmarshal([]byte(text), &manifest)
 	}
-	return answer, err
+	return manifest, err
+}
+
+// chooseForQuery returns the backup that a new guest will receive. A query without Verify is for a guest that still
+// exists, whose Secret is that of the newest backup.
+func chooseForQuery(snapshots repository.Snapshots, manifest *v1alpha1.Infra, q recovery.BackupRequest) (choice, error) {
+	inspection := ptr.Deref(q.Inspect, recovery.Inspection{})
+	data := inspection.Data
+	if data == nil && manifest != nil {
+		data = find.First(manifest.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == q.Contract }).Data
+	}
+	switch _, err := snapshots.Find(inspection.Latest); {
+	case q.From != "":
+		s, err := snapshots.Find(q.From)
+		return choice{snapshot: &s}, err
+	case !q.Verify:
+		return choice{snapshot: &snapshots[0]}, nil
+	case inspection.Latest != "" && err != nil:
+		return choice{}, fmt.Errorf("the storage has lost the newest backup, %.8s; check the storage, and take another backup", inspection.Latest)
+	case data.RestoreKey() != "" && !slices.Contains(snapshots.AppliedFrom(), data.RestoreKey()):
+		return choice{}, fmt.Errorf("data.from is %.200q, which no guest has received, but the newest backup is %s; choose a backup with --from",
+			data.From, snapshots[0].ID.Short())
+	}
+	chosen, err := chooseSnapshot(snapshots, data)
+	if err != nil {
+		return chosen, fmt.Errorf("%w; choose a backup with --from", err)
+	}
+	return chosen, nil
+}
+
+func reportOf(c choice) *recovery.BackupReport {
+	report := &recovery.BackupReport{Backup: listed(repository.Snapshots{*c.snapshot})[0], Architecture: c.snapshot.Architecture}
+	if c.skipped != nil {
+		report.Skipped = &listed(repository.Snapshots{*c.skipped})[0]
+	}
+	return report
 }
 
 // verify checks the backup that a new guest receives. For a damaged one, it names the newest intact backup.
@@ -109,7 +160,7 @@ func verify(ctx context.Context, repo *repository.Repository, chosen repository.
 				return err
 			}
 		}
-		return repo.Verify(ctx, s.Tree, verifiedBytes)
+		return repo.Verify(ctx, s.Tree, recovery.VerifiedBytes)
 	}
 	err := check(ctx, chosen)
 	if err == nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 
@@ -50,7 +51,7 @@ func (c *Controller) answerQueries(ctx context.Context) {
 					return recovery.BackupAnswer{}, err
 				}
 				defer limit.Release(1)
-				return Answer(ctx, c.reconciler.Storage, q.Workspace, q.BackupRequest)
+				return c.reconciler.answerQuery(ctx, q)
 			}
 			reply := func(ctx context.Context, answer recovery.BackupAnswer) error {
 				_, err := c.exchange(ctx, q.Workspace, recovery.QueryExchange{ID: q.ID, Token: q.Token, Answer: &answer})
@@ -59,6 +60,16 @@ func (c *Controller) answerQueries(ctx context.Context) {
 			running.Go(func() { runQuery(ctx, q, read, reply) })
 		}
 	}, queryPause)
+}
+
+// answerQuery is like Answer, but also tests the controller's permission for a guest's Secret.
+func (e *Environment) answerQuery(ctx context.Context, q *recovery.PendingQuery) (recovery.BackupAnswer, error) {
+	answer, err := Answer(ctx, e.Storage, q.Workspace, q.BackupRequest)
+	if answer.Report != nil && q.Inspect.GuestSecret.Name != "" && e.Secrets != nil {
+		_, refusal := e.Secrets.Secret(ctx, q.Workspace, q.Inspect.GuestSecret)
+		answer.Report.SecretForbidden = apierrors.IsForbidden(refusal)
+	}
+	return answer, err
 }
 
 type replyFunc func(context.Context, recovery.BackupAnswer) error

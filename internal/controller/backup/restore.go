@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -53,33 +52,14 @@ func (p *pass) choose(ctx context.Context, final string) (choice, error) {
 				known, contractName(p.c), locationName(p.c), p.snapshots[0].ID.String())
 		}
 	}
-	// The copy of a Standby guest is preliminary, and without a pause the user has accepted the risk.
-	if !p.snapshots[0].Inconsistent || p.c.Spec.DataRole == v1alpha1.DataStandby || p.c.Spec.Data.MaxPause() == 0 {
+	if p.c.Spec.DataRole == v1alpha1.DataStandby { // Its copy is preliminary.
 		return choice{snapshot: &p.snapshots[0]}, nil
 	}
-	return p.lastConsistent()
-}
-
-// maxConsistentGap is how much older than the newest backup a consistent one may be to replace it
-// without a user's choice.
-const maxConsistentGap = 24 * time.Hour
-
-// lastConsistent returns the newest generation's last consistent backup that contains files.
-func (p *pass) lastConsistent() (choice, error) {
-	newest := p.snapshots[0]
-	i := slices.IndexFunc(p.snapshots, func(s repository.Snapshot) bool {
-		return s.Generation == newest.Generation && !s.Inconsistent && s.Size > 0
-	})
-	alternative := "its guest has no consistent one"
-	if i >= 0 {
-		s := &p.snapshots[i]
-		if newest.Time.Sub(s.Time) <= maxConsistentGap {
-			return choice{snapshot: s, skipped: &newest}, nil
-		}
-		alternative = fmt.Sprintf("the last consistent one is %.8s from %s", s.ID.String(), timeText(s.Time))
+	chosen, err := chooseSnapshot(p.snapshots, p.c.Spec.Data)
+	if err != nil {
+		return chosen, problemf(v1alpha1.ReasonInconsistent, "%v; choose one with `kubectl infra restore --from ID`, or set data.from", err)
 	}
-	return choice{}, problemf(v1alpha1.ReasonInconsistent, "the newest backup, %.8s from %s, is inconsistent, and %s; choose one with `kubectl infra restore --from ID`, or set data.from",
-		newest.ID.String(), timeText(newest.Time), alternative)
+	return chosen, nil
 }
 
 // restore gives a new guest its data. An Active guest then claims the repository. A Standby takes no

@@ -26,6 +26,8 @@ const (
 	BackupQueryTimeout = 25 * time.Second
 	// MaxAnsweredBackups limits the backups in an answer.
 	MaxAnsweredBackups = 2000
+	// VerifiedBytes limits how much of the files' contents a query reads. The restore verifies the rest.
+	VerifiedBytes = 32 << 20
 )
 
 // These URL parameters of SubresourceBackupStorage let a query outlast one request. An earlier server ignores them.
@@ -55,6 +57,34 @@ type BackupRequest struct {
 	Verify bool `json:"verify,omitempty"`
 	// ReadSecret asks for BackupAnswer.SealedSecret instead of the list and the manifest.
 	ReadSecret bool `json:"readSecret,omitempty"`
+	// Inspect asks for BackupAnswer.Report. An earlier server refuses this field, and an earlier requester ignores it.
+	Inspect *Inspection `json:"inspect,omitempty"`
+}
+
+// Inspection describes the recovery for which a query reads a backup.
+type Inspection struct {
+	// Data is that of the contract that receives the backup. By default, it comes from the backup's manifest.
+	Data *v1alpha1.ContractData `json:"data,omitempty"`
+	// Latest is the ID of a backup that the storage must contain.
+	Latest string `json:"latest,omitempty"`
+	// OnlyPasswords makes the query ignore the passwords of the location.
+	OnlyPasswords bool `json:"onlyPasswords,omitempty"`
+	// Write makes the query fail if the storage refuses a write. Without it, no query changes the storage.
+	Write bool `json:"write,omitempty"`
+	// GuestSecret is a Secret that the controller must be allowed to read. It does not have to exist.
+	GuestSecret v1alpha1.SecretReference `json:"guestSecret,omitzero"`
+}
+
+// BackupReport is the result of an Inspection.
+type BackupReport struct {
+	// Backup is the backup that the query has read. With Verify, it is the one that a new guest receives.
+	Backup v1alpha1.Backup `json:"backup"`
+	// Skipped is a newer backup that the guest does not receive, because it is inconsistent.
+	Skipped *v1alpha1.Backup `json:"skipped,omitempty"`
+	// Architecture is that of the backup's guest, or "".
+	Architecture string `json:"architecture,omitempty"`
+	// SecretForbidden is true if the controller may not read Inspection.GuestSecret.
+	SecretForbidden bool `json:"secretForbidden,omitempty"`
 }
 
 // CauseWrongPassword is the cause in the error of a query if no password opens the repository.
@@ -74,6 +104,8 @@ type BackupAnswer struct {
 	Award string `json:"award,omitempty"`
 	// SealedSecret is nil if the newest backup has no Secret. See [StoredSecret].
 	SealedSecret []byte `json:"sealedSecret,omitempty"`
+	// Report is set if the request has an Inspection.
+	Report *BackupReport `json:"report,omitempty"`
 	// Pending is the query's ID if this is only a heartbeat, after which the client must ask again.
 	Pending int64 `json:"pending,omitempty"`
 	// WrongPassword is true if Error means that no password opens the repository.

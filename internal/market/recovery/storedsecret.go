@@ -14,6 +14,9 @@ import (
 // its repository, so only those who can read that password can read the Secret.
 type StoredSecret struct {
 	Data map[string][]byte
+	// Type and Labels are empty if an earlier release wrote the backup.
+	Type   string
+	Labels map[string]string
 	// ArchiveOnly is true if Data has only the archive of a Compose project, which was taken from the backup's files.
 	ArchiveOnly bool
 }

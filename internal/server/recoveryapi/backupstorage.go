@@ -88,7 +88,7 @@ func (s *Server) queryBackups(ctx context.Context, _ string, q backupRequest) (a
 	if err := validateQuery(q.BackupRequest); err != nil {
 		return nil, err
 	}
-	if err := s.mayRestore(ctx, q.Secret); err != nil {
+	if err := s.mayRestore(ctx, q.Secret, ptr.Deref(q.Inspect, recovery.Inspection{}).GuestSecret); err != nil {
 		return nil, err
 	}
 	answer, err := s.askRequester(ctx, q)
