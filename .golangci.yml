@@ -220,6 +220,7 @@ linters:
             - {pkg: golang.org/x/term, desc: "terminals belong in internal/cmd"}
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
+            - socialweb.computer/infra-apiserver/internal/client
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/guest/project
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces

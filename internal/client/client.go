@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -170,6 +171,19 @@ func (c *Client) Patch(ctx context.Context, t Target, data []byte, o metav1.Patc
 
 // Recovery returns a client for the subresources that recover guests.
 func (c *Client) Recovery() recovery.Client { return recovery.Client{API: c.API.RESTClient()} }
+
+// DefaultRepo returns the default AtprotoRepo.
+func (c *Client) DefaultRepo(ctx context.Context) (*v1alpha1.AtprotoRepo, error) {
+	repos, err := c.API.AtprotoRepos().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(repos.Items, func(r v1alpha1.AtprotoRepo) bool { return r.Spec.Default })
+	if i < 0 {
+		return nil, errors.New("there is no default AtprotoRepo: set spec.default on the one of your account")
+	}
+	return &repos.Items[i], nil
+}
 
 // ownRepos returns the names of the AtprotoRepos for which the workspace has credentials.
 func (c *Client) ownRepos(ctx context.Context) ([]string, error) {

@@ -36,6 +36,9 @@ type HostOffer struct {
 	object *v1alpha1.ComputeOffer
 }
 
+// Object returns the ComputeOffer.
+func (o *HostOffer) Object() *v1alpha1.ComputeOffer { return o.object }
+
 // HostProblem is the reason and the message of a condition.
 type HostProblem struct {
 	Reason  string `json:"reason"`

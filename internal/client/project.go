@@ -42,10 +42,6 @@ func NewProject(name, namespace string) *Project {
 // Guest returns the project's only guest.
 func (p *Project) Guest() DeclaredGuest { return DeclaredGuest{p.Infra, GuestContract} }
 
-func secretPath(ref v1alpha1.SecretReference) string {
-	return "/api/v1/namespaces/" + ref.Namespace + "/secrets"
-}
-
 // ReadProject reads a project. It fails if another object has one of the names. The namespace applies
 // only to a new project.
 func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Project, error) {
@@ -69,7 +65,7 @@ func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Proj
 		p.Infra, p.SecretRef.Namespace = d, cmp.Or(bound.Namespace, namespace)
 	}
 	var err error
-	if p.Secret, err = c.secret(ctx, p.SecretRef); err != nil {
+	if p.Secret, err = c.Secret(ctx, p.SecretRef); err != nil {
 		return nil, err
 	} else if p.Secret == nil {
 		return p, nil
@@ -79,19 +75,6 @@ func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Proj
 			p.SecretRef.Namespace, p.SecretRef.Name, name)
 	}
 	return p, nil
-}
-
-// secret returns nil if a Secret does not exist.
-func (c *Client) secret(ctx context.Context, ref v1alpha1.SecretReference) (secret *corev1.Secret, _ error) {
-	result := c.API.RESTClient().Get().AbsPath(secretPath(withNamespace(ref)), ref.Name).Do(ctx)
-	if err := result.Error(); apierrors.IsNotFound(err) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	text, _ := result.Raw() // The error is nil.
-	err := json.Unmarshal(text, &secret)
-	return secret, err
 }
 
 // SecretWith returns the manifest of the project's Secret.

@@ -84,8 +84,8 @@ func HeldReceipts(ctx context.Context, did, url string) (held []*socialweb.Marke
 // together with any errors.
 //
 // A guest for which the provider has no ledger is reported as lost if the account has rented it from
-// itself and has released it, or if reportLost is true.
-func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLost bool) (names []string, refused error) {
+// itself and has released it, or if ReportLost is true.
+func (c *Client) RequestOfferRebuild(ctx context.Context, name string, ReportLost bool) (names []string, refused error) {
 	offer, err := c.hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil, err
@@ -111,18 +111,18 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLos
 		}
 		names = append(names, d.Name)
 		released := slices.ContainsFunc(history, func(r recovery.Rental) bool { return r.Released && r.Receipt.Key == d.Name })
-		if receipt.Claimant != string(offer.UID) && (reportLost || released) {
+		if receipt.Claimant != string(offer.UID) && (ReportLost || released) {
 			lost = append(lost, d.Name)
 		}
 	}
 	if len(lost) > 0 {
-		refused = errors.Join(refused, c.reportLost(ctx, name, lost))
+		refused = errors.Join(refused, c.ReportLost(ctx, name, lost))
 	}
 	return names, refused
 }
 
-// reportLost tells the bidder of an offer to end receipts of an earlier offer. It replaces the previous instruction.
-func (c *Client) reportLost(ctx context.Context, offer string, receipts []string) error {
+// ReportLost tells the bidder of an offer to end receipts of an earlier offer. It replaces the previous instruction.
+func (c *Client) ReportLost(ctx context.Context, offer string, receipts []string) error {
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationLostGuests, strings.Join(receipts, ","))
 	_, err := c.hosting.ComputeOffers().Patch(ctx, offer, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
 	return err

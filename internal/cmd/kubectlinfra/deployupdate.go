@@ -132,10 +132,8 @@ func (r *deployRun) secretProblem(ctx context.Context, d *client.Deployment) err
 	case problem.Reason != v1alpha1.ReasonSecretMissing:
 		return fmt.Errorf("the guest lacks the project's Secret: %s", printable.Line(problem.Message))
 	}
-	return fmt.Errorf("%s\nTo let the controller read the Secret, run these commands with its service account, and then deploy again:\n"+
-		"  kubectl -n %s create role %s --verb=get --resource=secrets --resource-name=%[3]s\n"+
-		"  kubectl -n %[2]s create rolebinding %[3]s --role=%[3]s --serviceaccount=infra-system:infra-controller",
-		printable.Line(problem.Message), ref.Namespace, ref.Name)
+	return fmt.Errorf("%s\nTo let the controller read the Secret, run these commands with its service account, and then deploy again:\n%s",
+		printable.Line(problem.Message), client.GrantSecretCommands(ref))
 }
 
 func (r *deployRun) restoreAdvice() string {

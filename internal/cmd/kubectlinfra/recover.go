@@ -11,28 +11,23 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/util/wait"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/rescue"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
-	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// problemsTimeout limits how long `recover` waits for the conditions that its steps have outdated to end.
-const problemsTimeout = 15 * time.Second
-
 // recoverOptions contains the flags of `kubectl infra recover`.
 type recoverOptions struct {
 	Streams
-	rescue           client.Rescue
-	keyFile, secret  string
-	dryRun, oldIsOff bool
-	timeout          time.Duration
+	rescue          rescue.Rescue
+	keyFile, secret string
+	oldIsOff        bool
+	timeout         time.Duration
 }
 
 // newRecover returns `kubectl infra recover`.
@@ -70,7 +65,11 @@ func newRecover(f *factory, s Streams) *cobra.Command {
 	flags.StringVar(&o.keyFile, "key", "", "The file with the recovery key, or - for standard input. By default, the command asks for the key if it needs one.")
 	flags.StringVar(&o.secret, "secret", "", "Read the backups in the location that this Secret describes, as [NAMESPACE/]NAME.")
 	flags.StringVar(&o.rescue.From, "from", "", "Give the named guest the backup with this ID instead of the newest one.")
-	flags.BoolVar(&o.dryRun, "dry-run", false, "Only check the key and the backups, and show the plan.")
+	flags.BoolVar(&o.rescue.Rehearsal, "dry-run", false, "Change nothing, and show what the key in --key would bring back if this machine were lost. "+
+		"The exit code is 1 if a backup would not return.")
+	flags.BoolVar(&o.rescue.NewKey, "new-key", false, "Give new guests and repositories this installation's own key, which you must then save. "+
+		"Use this if the earlier machine was stolen.")
+	flags.BoolVar(&o.rescue.IgnoreCapacity, "ignore-capacity", false, "Also request the guests for which this machine has no room, so that other hosts can take them.")
 	flags.BoolVar(&o.oldIsOff, "old-installation-is-off", false, "Confirm that the earlier installation is switched off for good, and agree to the plan.")
 	flags.BoolVar(&o.rescue.ReplaceUnreachable, "replace-unreachable", false, "Also replace the guests at other hosts that do not answer. "+
 		"Their writes since the newest backup are lost.")
@@ -80,39 +79,45 @@ func newRecover(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func (o *recoverOptions) run(ctx context.Context, f *factory) (err error) {
-	r := &o.rescue
-	if r.Client, err = f.quiet().client(); err != nil {
+func (o *recoverOptions) run(ctx context.Context, f *factory) error {
+	c, err := f.quiet().client()
+	if err != nil {
 		return err
 	}
-	r.Location, r.CompleteProject = secretRef(o.secret), compose.CompleteSecret
+	r, live := &o.rescue, &rescue.Live{Client: c}
+	r.Installation, r.Storage, r.Location, r.CompleteProject = live, c.Recovery(), secretRef(o.secret), compose.CompleteSecret
 	plan, err := o.plan(ctx)
 	if running, ok := errors.AsType[*recoverplan.RunningError](err); ok {
 		return fmt.Errorf("nothing was changed, because %w, and two installations must never serve one contract.\n%s", running, changeServersAdvice)
 	} else if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	if err := o.printPlan(ctx, f, plan); err != nil || o.dryRun {
+	if err := o.printPlan(ctx, f, plan); err != nil {
 		return err
+	}
+	if r.Rehearsal {
+		return o.printRehearsal(plan)
+	}
+	if err := plan.Refusal(); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if len(plan.Steps) > 0 {
 		if err := o.confirm(ctx); err != nil {
 			return err
 		}
 	}
-	failed, err := r.Apply(ctx, plan)
-	if err != nil {
+	if err := plan.Apply(ctx); err != nil {
 		return fmt.Errorf("%w; to continue, run the command again", err)
 	}
-	missing := o.await(ctx, f, plan, failed)
-	if err := o.printNames(ctx, plan, failed); err != nil {
+	missing := o.await(ctx, f, live, plan)
+	if err := o.printNames(ctx, c, plan); err != nil {
 		return err
 	}
-	if len(missing) == 0 {
-		o.awaitNoProblems(ctx)
+	if len(missing) == 0 && live.HasProblems(ctx, o.Clock.Now) {
+		fmt.Fprintln(o.Err, "Warning: something else needs attention: see kubectl infra status")
 	}
-	if len(plan.Steps)+len(r.Keys) > 0 {
-		o.printKeys(ctx)
+	if advice := plan.KeyAdvice(ctx, prompt.IsTerminal(o.rawOut)); advice != "" { // Keys must not reach a log.
+		fmt.Fprintf(o.hints(), "\n%s\n", advice)
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf("these guests are not back:\n  %s", strings.Join(missing, "\n  "))
@@ -127,7 +132,7 @@ const changeServersAdvice = `To change servers without losing a write:
 If those guests run on this machine, run "kubectl infra rebuild --offer NAME" first.`
 
 // plan asks for the key only if the installation's own keys leave a repository locked.
-func (o *recoverOptions) plan(ctx context.Context) (plan *recoverplan.Plan, err error) {
+func (o *recoverOptions) plan(ctx context.Context) (plan *rescue.Plan, err error) {
 	r := &o.rescue
 	if o.keyFile != "" {
 		if r.Keys, err = readKeys(o.keyFile, o.In); err != nil {
@@ -135,14 +140,14 @@ func (o *recoverOptions) plan(ctx context.Context) (plan *recoverplan.Plan, err 
 		}
 	}
 	plan, err = r.Plan(ctx)
-	locked := errors.Is(err, client.ErrWrongKey) || err == nil && slices.ContainsFunc(plan.Items, func(i recoverplan.Item) bool { return i.State == recoverplan.Locked })
+	locked := errors.Is(err, rescue.ErrWrongKey) || err == nil && plan.Has(recoverplan.Locked)
 	if locked && r.Keys == nil && prompt.IsTerminal(o.In) {
 		if r.Keys, err = o.askForKeys(ctx); err != nil {
 			return nil, err
 		}
 		plan, err = r.Plan(ctx)
 	}
-	if errors.Is(err, client.ErrWrongKey) {
+	if errors.Is(err, rescue.ErrWrongKey) {
 		return nil, fmt.Errorf("%w: pass the key of the installation that wrote them with --key FILE", err)
 	}
 	return plan, err
@@ -182,55 +187,26 @@ func (o *recoverOptions) confirm(ctx context.Context) error {
 }
 
 // await waits for the guests, and returns one line for each that is not back.
-func (o *recoverOptions) await(ctx context.Context, f *factory, plan *recoverplan.Plan, failed map[string]error) (missing []string) {
-	ctx, cancel := context.WithTimeout(ctx, o.timeout)
-	defer cancel()
-	steps := o.newProgress(false)
-	defer steps.show("")
+func (o *recoverOptions) await(ctx context.Context, f *factory, live *rescue.Live, plan *rescue.Plan) (missing []string) {
+	deadline, steps := time.Now().Add(o.timeout), o.newProgress(false)
+	live.Progress, _ = f.dataOptions(live.Client, o.Streams, steps) // It fails only for --contracts-kubeconfig.
 	for i := range plan.Items {
 		item := &plan.Items[i]
-		err := failed[item.Name]
-		switch {
-		case item.State.LeftOut():
+		if item.State.LeftOut() || item.Unrelated() {
 			continue
-		case !item.State.Recovered():
-			err = errors.New("see the plan above")
-		case err == nil:
-			options, _ := f.dataOptions(o.rescue.Client, o.Streams, steps) // It fails only for --contracts-kubeconfig.
-			steps.show("Waiting for " + itemName(item))
-			err = o.rescue.Await(ctx, item.Ref, options)
 		}
+		name := printable.Line(rescue.Name(item))
+		if plan.Started(item.Ref) {
+			steps.show("Waiting for " + name)
+		}
+		err := plan.Await(ctx, item, deadline)
 		if steps.show(""); err != nil {
-			missing = append(missing, fmt.Sprintf("%s: %s", itemName(item), printable.Line(err.Error())))
+			missing = append(missing, fmt.Sprintf("%s: %s", name, printable.Line(err.Error())))
 		} else if item.Stopped() {
-			fmt.Fprintf(o.hints(), "%s is back, but stopped as before; to start it: kubectl infra start %[1]s\n", itemName(item))
+			fmt.Fprintf(o.hints(), "%s is back, but stopped as before; to start it: kubectl infra start %[1]s\n", name)
 		} else {
-			fmt.Fprintf(o.Out, "%s is ready\n", itemName(item))
+			fmt.Fprintf(o.Out, "%s is ready\n", name)
 		}
 	}
 	return missing
-}
-
-// awaitNoProblems gives the controllers time to withdraw their reports of orphans and unknown receipts.
-func (o *recoverOptions) awaitNoProblems(ctx context.Context) {
-	var problems []problem.Problem
-	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, problemsTimeout, true, func(context.Context) (bool, error) {
-		problems = problem.List(o.rescue.Client.ReadWorkspace(ctx, o.rescue.Client), o.Clock.Now())
-		return len(problems) == 0, nil
-	})
-	if len(problems) > 0 {
-		fmt.Fprintln(o.Err, "Warning: something else needs attention: see kubectl infra status")
-	}
-}
-
-// printKeys shows the keys only on a terminal, so that they reach no log.
-func (o *recoverOptions) printKeys(ctx context.Context) {
-	const advice = "New guests use this installation's own key. Replace your saved recovery key with "
-	if prompt.IsTerminal(o.rawOut) {
-		if response, err := o.rescue.Client.Recovery().Keys(ctx, recovery.KeyRequest{}); err == nil {
-			fmt.Fprintf(o.Out, "\n%sall of these lines:\n%s", advice, recovery.FormatKeys(response.Keys))
-			return
-		}
-	}
-	fmt.Fprintf(o.hints(), "\n%sthe output of: kubectl infra recovery-key export\n", advice)
 }

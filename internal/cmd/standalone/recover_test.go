@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
@@ -92,6 +93,44 @@ func TestRecover(t *testing.T) {
 	m.pluginFails("00000000", "recover", "gone", "--from=00000000")
 	require.Contains(t, m.plugin("recover", "gone", "--from", older, "--old-installation-is-off"), "gone is ready")
 	require.Equal(t, "older\n", m.plugin("exec", "gone", "--", "cat", "/srv/gone/file"))
+}
+
+// The user saves a key on the first day, and no other one. The second machine gets a guest before it is lost too.
+func TestFirstKeyOutlastsTwoLosses(t *testing.T) {
+	t.Parallel()
+	m, storage := newMachine(t), filepath.Join(t.TempDir(), "backups")
+	install := func() {
+		m.setUpWithLocalGuests("--request-from", m.did(), "--backups", storage)
+		m.start()
+	}
+	install()
+	m.createBlog("token")
+	key := m.saveKey()
+	loseAndRecover := func() {
+		m.stop()
+		m.stopGuests()
+		m = newMachineAt(t, m.pds)
+		install()
+		require.Contains(t, m.plugin("recover", "--key", key, "--old-installation-is-off"), "Keep your recovery key")
+	}
+
+	loseAndRecover()
+	require.NotContains(t, m.plugin("create", "wiki", "--data", "/srv/wiki"), "recovery-key")
+	m.plugin("exec", "wiki", "--", "sh", "-c", "echo page >/srv/wiki/page")
+	m.plugin("backup", "wiki")
+	require.Regexp(t, `blog +would return .*\n +wiki +would return .*\nThe rehearsal has read`, m.plugin("recover", "--dry-run", "--key", key))
+	wrong := filepath.Join(t.TempDir(), "key")
+	require.NoError(t, os.WriteFile(wrong, []byte(recovery.FormatKeys([][]byte{make([]byte, 32)})), 0o600))
+	m.pluginFails("would not return: blog, wiki", "recover", "--dry-run", "--key", wrong)
+
+	loseAndRecover()
+	require.Equal(t, "post\ntoken", m.plugin("exec", "blog", "--", "cat", "/srv/blog/post", "/run/secrets/infra/token"))
+	// The guests keep their logins after the key of new guests has changed.
+	require.Contains(t, m.plugin("recover", "--key", key, "--new-key"), "still opens the repositories blog/guest, wiki/guest")
+	require.Equal(t, "page\n", m.plugin("exec", "wiki", "--", "cat", "/srv/wiki/page"))
+	require.NoError(t, os.RemoveAll(filepath.Join(storage, "default", "wiki", "guest", "data")))
+	m.pluginFails("would not return: wiki", "recover", "--dry-run", "--key", key)
+	require.Contains(t, m.plugin("create", "notes", "--data", "/srv/notes"), "recovery-key export", "a rehearsal is no export")
 }
 
 func TestRebuildEndsTheReceiptsOfLostGuests(t *testing.T) {

@@ -352,7 +352,8 @@ func (s *setup) printNextSteps(c *Config, account string) {
 	switch {
 	case c.Request == nil:
 	case s.foundBackups():
-		fmt.Fprintln(s.out, "The storage already has backups. To bring their guests back, run:\n  kubectl-infra recover")
+		fmt.Fprintln(s.out, "The storage already has backups. Keep the recovery key that you have saved for them, which this installation will use too.\n"+
+			"To bring their guests back, run:\n  kubectl-infra recover")
 	case len(c.Request.Bidders) == 0:
 		fmt.Fprintln(s.out, "To get a shell in a temporary guest, run:\n  kubectl-infra run --bidder HANDLE")
 	case c.Gateway != nil && c.Gateway.HTTPS != nil:

@@ -26,12 +26,16 @@ type Facts struct {
 	// History lists the account's rentals, oldest first.
 	History []recovery.Rental
 	// Hosted lists the account's receipts in the state held.
-	Hosted  []recovery.Receipt
-	Backups []Backup
+	Hosted []recovery.Receipt
+	// Backups are those in Location, which is the zero value for the default storage.
+	Backups  []Backup
+	Location v1alpha1.SecretReference
 	// Answering contains the keys of the receipts whose guests answer with their host keys.
 	Answering map[string]bool
 	// LacksSecret contains the contracts whose Secret is neither in the installation nor in their backup.
 	LacksSecret map[Ref]bool
+	// SecretInBackup contains the contracts whose Secret is only in their backup.
+	SecretInBackup map[Ref]bool
 }
 
 // Ref names a contract of an Infra.
@@ -44,7 +48,9 @@ type Backup struct {
 	Ref
 	// Locked is true if no password opens the repository. The other fields are then empty.
 	Locked bool
-	Time   time.Time
+	// Failure says why no new guest can receive the backup. Time is zero if even the list is unreadable.
+	Failure string
+	Time    time.Time
 	// Award is the at-uri of the award of the backup's guest.
 	Award    string
 	Manifest *v1alpha1.Infra

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -49,6 +52,12 @@ const (
 	NoManifest State = "NoManifest"
 	NoSecret   State = "NoSecret"
 	Locked     State = "Locked"
+	// Unusable means that Backup.Failure keeps the contract from getting its data.
+	Unusable State = "Unusable"
+	// OtherStorage means that the contract reads its backups from Item.Location, which is not that of the plan.
+	OtherStorage State = "OtherStorage"
+	// NewerData means that the contract's guest has started from another storage, with older data than this one has.
+	NewerData State = "NewerData"
 )
 
 // NewGuest reports whether the plan requests a guest.
@@ -71,16 +80,29 @@ type Item struct {
 	Manifest *v1alpha1.Infra
 	// Guest is the contract's last guest. It is the zero value if the account has no award for it.
 	Guest recovery.Rental
+	// Declared is the contract as the installation has it, or else as the manifest has it. It can be nil.
+	Declared *v1alpha1.Contract
+	// Alone is true if the Infra has no other contract.
+	Alone bool
+	// Request is the contract's unfinished ComputeContract, or nil.
+	Request *v1alpha1.ComputeContract
+	// Location is the storage of the contract's entry in spec.backups. Elsewhere is true if the plan reads another one.
+	Location  v1alpha1.SecretReference
+	Elsewhere bool
+	// Incomplete is true if the contract has a guest after the recovery, but lacks its Secret or its entry in spec.backups.
+	Incomplete bool
+	// private is the Infra whose private fields apply after the recovery, or nil.
+	private *v1alpha1.Infra
 	// rentals lists all guests of the contract, oldest first.
 	rentals []recovery.Rental
 }
 
-// Secret returns the Secret that the manifest binds to the contract, or nil.
+// Secret returns the Secret that the contract has after the recovery, or nil.
 func (item *Item) Secret() *v1alpha1.SecretReference {
-	if item.Manifest == nil {
+	if item.private == nil {
 		return nil
 	}
-	return compute.SecretOf(&item.Manifest.Spec, item.Contract)
+	return compute.SecretOf(&item.private.Spec, item.Contract)
 }
 
 // Stopped reports whether the manifest declares a guest that is switched off.
@@ -111,32 +133,86 @@ func (f *Facts) item(r Ref) Item {
 	if item.Backup == nil && len(item.rentals) > 0 {
 		item.Guest = item.rentals[len(item.rentals)-1]
 	}
+	item.Declared, item.Request = contractOf(cmp.Or(infra, item.Manifest), r.Contract), f.request(r)
+	item.Alone = item.Declared != nil && len(cmp.Or(infra, item.Manifest).Spec.Contracts) == 1
+	if item.private = infra; infra == nil || lacksPrivateFields(infra) {
+		item.private = item.Manifest
+	}
+	if item.BackedUp() {
+		item.Location = ptr.Deref(item.private.Spec.BackupOf(r.Contract).SecretRef, v1alpha1.SecretReference{})
+		item.Elsewhere = WithNamespace(item.Location) != WithNamespace(f.Location)
+	}
 	return item
 }
 
-func (f *Facts) stateOf(item *Item, o *Options) State {
-	declared := contractOf(cmp.Or(f.infra(item.Name), item.Manifest), item.Contract)
-	if c := f.request(item.Ref); c != nil && !c.Spec.Release && (c.Status.Attempt != nil || !slices.ContainsFunc(item.rentals, f.orphan)) {
-		return InPlace
+// WithNamespace returns a reference that names its namespace.
+func WithNamespace(ref v1alpha1.SecretReference) v1alpha1.SecretReference {
+	ref.Namespace = cmp.Or(ref.Namespace, metav1.NamespaceDefault)
+	return ref
+}
+
+// BackedUp reports whether the contract has an entry in spec.backups after the recovery.
+func (item *Item) BackedUp() bool {
+	return item.private != nil && item.private.Spec.BackupOf(item.Contract) != nil
+}
+
+// Unrelated reports whether only this installation knows the contract, so that a recovery does not wait for it.
+func (item *Item) Unrelated() bool {
+	return item.State == InPlace && item.Manifest == nil && len(item.rentals) == 0
+}
+
+// HasData reports whether the contract declares directories to back up.
+func (item *Item) HasData() bool { return item.Declared != nil && item.Declared.Data != nil }
+
+// startedFromOlderData reports whether the contract's guest has come from another storage, although an earlier guest has
+// left a newer backup in this one.
+func (item *Item) startedFromOlderData() bool {
+	data := compute.Data(item.Request)
+	if !item.Elsewhere || item.Backup == nil || compute.Adopted(item.Request) || item.Backup.Time.After(item.Request.CreationTimestamp.Time) {
+		return false
 	}
-	switch b := item.Backup; {
-	case b != nil && b.Locked:
-		return Locked
-	case b != nil && item.Manifest == nil:
-		return NoManifest
+	i := slices.IndexFunc(data.Backups, func(b v1alpha1.Backup) bool { return b.Generation != data.Generation })
+	return i >= 0 && item.Backup.Time.After(data.Backups[i].Time.Time)
+}
+
+func (f *Facts) stateOf(item *Item, o *Options) State {
+	c, b := item.Request, item.Backup
+	requested := c != nil && !c.Spec.Release && (c.Status.Attempt != nil || !slices.ContainsFunc(item.rentals, f.orphan))
+	switch {
+	case requested && item.startedFromOlderData():
+		return NewerData
+	case requested:
+		return InPlace
+	case item.Elsewhere && item.Guest.Key == "" && (b == nil || b.Locked):
+		return OtherStorage
 	case b == nil && item.Guest.Key == "":
 		return NoBackup
+	case b == nil:
+	case b.Locked:
+		return Locked
+	case b.Failure != "" && b.Time.IsZero():
+		return Unusable
+	case item.Manifest == nil:
+		return NoManifest
 	}
-	state := f.stateOfGuest(item, o)
+	return f.feasible(item, f.stateOfGuest(item, o))
+}
+
+// feasible returns the state of a contract's guest, or the reason why the contract cannot have that guest.
+func (f *Facts) feasible(item *Item, state State) State {
 	switch {
 	case !state.Recovered():
 		return state
-	case declared == nil:
+	case item.Declared == nil:
 		return NoManifest
 	case state == Adopted:
 		return state
-	case declared.Data != nil && item.Backup == nil:
+	case item.HasData() && item.Elsewhere:
+		return OtherStorage
+	case item.HasData() && item.Backup == nil:
 		return NoBackup
+	case item.Backup != nil && item.Backup.Failure != "":
+		return Unusable
 	case f.LacksSecret[item.Ref]:
 		return NoSecret
 	}

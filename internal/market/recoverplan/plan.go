@@ -78,6 +78,7 @@ func New(f *Facts, o Options) (*Plan, error) {
 		item := f.item(r)
 		if matched = append(matched, item.rentals...); o.Selects(r) {
 			item.State = f.stateOf(&item, &o)
+			item.Incomplete = item.State.Recovered() && (f.LacksSecret[r] || item.HasData() && !item.BackedUp())
 			p.Items = append(p.Items, item)
 		}
 	}
@@ -108,7 +109,7 @@ func New(f *Facts, o Options) (*Plan, error) {
 	return p, nil
 }
 
-// refs returns the contracts that have a backup, that a manifest requests, or that an award names.
+// refs returns the contracts that have a backup or a guest, that a manifest requests, or that an award names.
 func (f *Facts) refs() (refs []Ref) {
 	for _, b := range f.Backups {
 		refs = append(refs, b.Ref)
@@ -121,7 +122,7 @@ func (f *Facts) refs() (refs []Ref) {
 	}
 	for i := range f.Infras {
 		for _, c := range f.Infras[i].Spec.Contracts {
-			if r := (Ref{f.Infras[i].Name, c.Name}); len(f.item(r).rentals) > 0 {
+			if r := (Ref{f.Infras[i].Name, c.Name}); f.request(r) != nil || len(f.item(r).rentals) > 0 {
 				refs = append(refs, r)
 			}
 		}
@@ -159,12 +160,12 @@ func (p *Plan) endGuests(f *Facts, o *Options) {
 	}
 }
 
-// declare brings back a contract's Secret and its Infra.
+// declare brings back a contract's Secret and its Infra. A run with another storage can have adopted the guest without them.
 func (p *Plan) declare(f *Facts, item *Item) {
-	if item.Manifest == nil || item.State != Adopted && !item.State.NewGuest() {
+	if item.Manifest == nil || !item.State.Recovered() || item.State == InPlace && (item.Elsewhere || !item.HasData()) {
 		return
 	}
-	if item.Secret() != nil && !f.LacksSecret[item.Ref] {
+	if f.SecretInBackup[item.Ref] {
 		p.Steps = append(p.Steps, Step{Action: CreateSecret, Ref: item.Ref})
 	}
 	step := Step{Ref: Ref{Name: item.Name}}
@@ -174,7 +175,7 @@ func (p *Plan) declare(f *Facts, item *Item) {
 	case existing == nil:
 		step.Action, step.Infra = CreateInfra, item.Manifest.DeepCopy()
 		compute.StageManifest(step.Infra)
-	case existing.Status.Record != nil && len(existing.Spec.Backups) == 0:
+	case lacksPrivateFields(existing):
 		step.Action, step.Infra = CompleteInfra, completed(existing, item.Manifest)
 	default:
 		return

@@ -10,6 +10,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// lacksPrivateFields reports whether an Infra with backups has only what its record contains.
+func lacksPrivateFields(infra *v1alpha1.Infra) bool {
+	return infra.Status.Record != nil && len(infra.Spec.Backups) == 0
+}
+
 // completed returns a public Infra with the private fields of its manifest. It names the recipients that the manifest
 // has approved, so that a later edit of the record still requires `kubectl infra agree`.
 func completed(existing, manifest *v1alpha1.Infra) *v1alpha1.Infra {

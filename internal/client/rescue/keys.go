@@ -1,0 +1,158 @@
+package rescue
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// passwords returns the default passwords of the supplied keys.
+func (r *Rescue) passwords() (passwords []string) {
+	for _, key := range r.Keys {
+		password, _ := recovery.BackupPassword(key, workspaces.Default) // The length of the result is valid.
+		passwords = append(passwords, password)
+	}
+	return passwords
+}
+
+// usesKeys reports whether supplied keys apply to the storage. A Secret has its own password.
+func (r *Rescue) usesKeys() bool { return len(r.Keys) > 0 && r.Location.Name == "" }
+
+// keysByIndex maps each value of BackupAnswer.KeyIndex to its key, if the user has supplied that key.
+func (r *Rescue) keysByIndex(ctx context.Context) (map[int][]byte, error) {
+	keys, supplied := map[int][]byte{}, r.passwords()
+	if !r.usesKeys() {
+		return keys, nil
+	}
+	known, err := r.Storage.BackupPasswords(ctx)
+	for index, password := range slices.Concat(known, supplied) {
+		if i := slices.Index(supplied, password); i >= 0 {
+			keys[index] = r.Keys[i]
+		}
+	}
+	return keys, err
+}
+
+// lastingKey returns the position of the first supplied key that opens a backup of this account, or -1. The key of another
+// account would give that account's owner access to all new guests.
+func (p *Plan) lastingKey() int {
+	return slices.IndexFunc(p.rescue.Keys, func(key []byte) bool {
+		return slices.ContainsFunc(p.facts.Backups, func(b recoverplan.Backup) bool {
+			return bytes.Equal(p.stored[b.Ref].key, key) && strings.HasPrefix(b.Award, "at://"+p.facts.DID+"/")
+		})
+	})
+}
+
+// importKeys adds the supplied keys to the installation, and selects the key of new guests.
+func (p *Plan) importKeys(ctx context.Context) error {
+	r := p.rescue
+	request := recovery.KeyRequest{Import: r.Keys, UseOwn: r.NewKey}
+	if i := p.lastingKey(); i >= 0 && !r.NewKey {
+		request.Use = r.Keys[i]
+	}
+	if len(r.Keys) == 0 && !r.NewKey {
+		return nil
+	}
+	_, err := r.Storage.Keys(ctx, request)
+	if apierrors.IsBadRequest(err) && len(r.Keys) > 0 { // A server of an earlier release keeps its own key.
+		_, err = r.Storage.Keys(ctx, recovery.KeyRequest{Import: r.Keys})
+	}
+	return err
+}
+
+// settleKeys ends the warning about the recovery key if the supplied keys open every guest and repository, including future ones.
+func (p *Plan) settleKeys(ctx context.Context) error {
+	r := p.rescue
+	keys, err := r.keysByIndex(ctx)
+	if err != nil || keys[0] == nil {
+		return err
+	}
+	contracts, err := r.Installation.Contracts(ctx)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(p.facts.Backups, func(b recoverplan.Backup) bool { return !b.Locked && p.stored[b.Ref].key == nil }) ||
+		slices.ContainsFunc(contracts, func(c v1alpha1.ComputeContract) bool { return r.lacksKeyOf(&c) }) {
+		return nil
+	}
+	p.keysSuffice = true
+	_, err = r.Storage.Keys(ctx, recovery.KeyRequest{Import: r.Keys, Saved: true})
+	if apierrors.IsBadRequest(err) { // The user has supplied the own key of an earlier server, and so has exported it.
+		return nil
+	}
+	return err
+}
+
+// lacksKeyOf reports whether a guest accepts no login with the supplied keys.
+func (r *Rescue) lacksKeyOf(c *v1alpha1.ComputeContract) bool {
+	return c != nil && c.Status.Attempt != nil && !c.Status.Phase.Finished() &&
+		authorizedkey.Find(c.Status.Attempt.AuthorizedKey, r.Keys, workspaces.Default, cmp.Or(c.Status.AuthorityID, string(c.UID))) == nil
+}
+
+// keyNote says what the plan does with the supplied keys, or returns "".
+func (p *Plan) keyNote() string {
+	const stolen = "If the earlier machine was stolen, add --new-key."
+	switch i := p.lastingKey(); {
+	case p.rescue.NewKey:
+		return "New guests and new repositories get this installation's own key. " + p.exposed()
+	case i < 0 || len(p.Steps) == 0:
+		return ""
+	case i > 0:
+		return fmt.Sprintf("Key %d in your file is the first that opens a backup, so this installation adopts it. If that key may have been stolen, add --new-key.", i+1)
+	}
+	return "This installation adopts your recovery key, unless it has already chosen one. " + stolen
+}
+
+// exposed names what a stolen key still opens.
+func (p *Plan) exposed() string {
+	var repositories, guests []string
+	for _, b := range p.facts.Backups {
+		if p.stored[b.Ref].key != nil {
+			repositories = append(repositories, b.String())
+		}
+	}
+	for i := range p.Items {
+		if item := &p.Items[i]; item.State == recoverplan.Adopted || item.State == recoverplan.Silent || item.State == recoverplan.InPlace && !p.rescue.lacksKeyOf(item.Request) {
+			guests = append(guests, Name(item))
+		}
+	}
+	text := "The old key still opens all existing repositories"
+	if len(repositories) > 0 {
+		text = "The old key still opens the repositories " + strings.Join(repositories, ", ")
+	}
+	text += ", with their Secrets and future backups, so change the storage's access keys and those Secrets."
+	if len(guests) > 0 {
+		text += " It also logs in to these guests until you replace them with kubectl infra move: " + strings.Join(guests, ", ") + "."
+	}
+	return text
+}
+
+// KeyAdvice says which key the user must keep after Apply, or returns "". If show is true, the text can contain keys.
+func (p *Plan) KeyAdvice(ctx context.Context, show bool) string {
+	const replace = "Replace your saved recovery key with "
+	r := p.rescue
+	switch {
+	case p.keysSuffice:
+		return "Keep your recovery key. It also covers the guests that you create from now on."
+	case r.NewKey && show:
+		if response, err := r.Storage.Keys(ctx, recovery.KeyRequest{}); err == nil {
+			return "New guests use this installation's own key. " + replace + "all of these lines:\n" + strings.TrimSpace(recovery.FormatKeys(response.Keys))
+		}
+	case !r.NewKey && !r.usesKeys():
+		if response, _ := r.Storage.Keys(ctx, recovery.KeyRequest{Check: true}); !response.NeverExported {
+			return ""
+		}
+	}
+	return "This installation uses a key that you have not supplied. " + replace + "the output of: kubectl infra recovery-key export"
+}

@@ -1,0 +1,48 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// storagePatience is how long AwaitService waits for a backup storage that has failed.
+const storagePatience = 2 * time.Minute
+
+// AwaitStaged waits until the controller has seen that a contract is staged.
+func (c *Client) AwaitStaged(ctx context.Context, g DeclaredGuest) error {
+	ctx, cancel := context.WithTimeout(ctx, stageTimeout)
+	defer cancel()
+	err := c.awaitOne(ctx, g.Deployment.Target, "", Goal{custom: func(d *Deployment) (bool, error) {
+		return d.Status.ObservedGeneration >= g.Deployment.Meta.Generation && d.PhaseOf(g.Contract) == v1alpha1.ContractPhaseStaged, nil
+	}})
+	if err != nil {
+		return fmt.Errorf("contract %s is not Staged yet: check that the controller runs (%w)", g.Contract, err)
+	}
+	return nil
+}
+
+// AwaitService waits until a contract's guest has its data and passes its checks, and returns its status.data.restored.
+// The caller has just read the backup storage, so a failure of that storage is probably temporary.
+func (c *Client) AwaitService(ctx context.Context, g DeclaredGuest, o *DataOptions) (string, error) {
+	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
+		progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
+		if progress.ready {
+			progress, err = startOf(p.current)
+		}
+		if progress.ready && !p.Deployment.HasGuest(g.Contract) {
+			progress = Progress{Step: "Waiting for the controller"}
+		}
+		if p.current != nil && compute.Reason(p.current, v1alpha1.ConditionRestored) == v1alpha1.ReasonStorageUnavailable {
+			progress.patience = storagePatience
+		}
+		return progress, err
+	})
+	if err != nil {
+		return "", err
+	}
+	return compute.Data(p.current).Restored, nil
+}
