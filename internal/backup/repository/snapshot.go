@@ -3,6 +3,7 @@ package repository
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +25,10 @@ const (
 
 // maxAppliedFrom is the number of values of data.from that a snapshot remembers.
 const maxAppliedFrom = 32
+
+// A snapshot keeps the first 64 labels of a Secret. The size limit in bytes applies to the Secret's type and to each
+// label, and every valid label is shorter.
+const maxSecretLabels, maxSecretTagSize = 64, 400
 
 // Snapshot is one backup. The fields after Paths are stored as restic's tags.
 type Snapshot struct {
@@ -53,13 +58,16 @@ type Snapshot struct {
 	Architecture string
 	// Secret identifies the version of the Secret that the guest had, or is zero. See [Writer.SaveSecret].
 	Secret format.ID
+	// SecretType and SecretLabels describe that Secret. They are empty if an earlier release wrote the snapshot.
+	SecretType   string
+	SecretLabels map[string]string
 	// Manifest is the JSON of the guest's Infra, which Commit stores beside the tags. It can be large, so it
 	// is empty in every snapshot that a method returns. See [Repository.Manifest].
 	Manifest    string
 	hasManifest bool
 }
 
-// Snapshots is a list with the newest snapshot first. A higher generation is always newer. The elements share their slices
+// Snapshots is a list with the newest snapshot first. A higher generation is always newer. The elements share their slices and maps
 // with the repository's cache, so the caller must not modify those.
 type Snapshots []Snapshot
 
@@ -143,6 +151,8 @@ const (
 	tagArchitecture = "infra.architecture"
 	tagCopyOf       = "infra.copyOf"
 	tagSecret       = "infra.secret"
+	tagSecretType   = "infra.secretType"
+	tagSecretLabel  = "infra.secretLabel"
 )
 
 func (s Snapshot) encode() storedSnapshot {
@@ -169,6 +179,14 @@ func (s Snapshot) encode() storedSnapshot {
 	}
 	if !s.Secret.IsZero() {
 		tag(tagSecret, s.Secret)
+	}
+	if s.SecretType != "" && len(s.SecretType) <= maxSecretTagSize {
+		tag(tagSecretType, s.SecretType)
+	}
+	for i, key := range slices.Sorted(maps.Keys(s.SecretLabels)) {
+		if label := key + "=" + s.SecretLabels[key]; i < maxSecretLabels && len(label) <= maxSecretTagSize {
+			tag(tagSecretLabel, label)
+		}
 	}
 	for _, from := range s.AppliedFrom {
 		tag(tagFrom, from)
@@ -207,6 +225,14 @@ func (stored storedSnapshot) decode(id format.ID) Snapshot {
 			s.CopyOf, _ = format.ParseID(value)
 		case tagSecret:
 			s.Secret, _ = format.ParseID(value)
+		case tagSecretType:
+			s.SecretType = value
+		case tagSecretLabel:
+			if s.SecretLabels == nil {
+				s.SecretLabels = map[string]string{}
+			}
+			key, label, _ := strings.Cut(value, "=")
+			s.SecretLabels[key] = label
 		case tagFrom:
 			s.AppliedFrom = append(s.AppliedFrom, value)
 		}

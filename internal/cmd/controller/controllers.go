@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/clock"
 
@@ -190,11 +191,11 @@ func (o *Options) secrets(c *manager.Config, cluster kubernetes.Interface) reque
 // is missing, or if the workspace does not share the Secret.
 type workspaceSecrets struct{ *credentials.Workspaces }
 
-// Secret returns the data of a Secret.
-func (s workspaceSecrets) Secret(ctx context.Context, workspace, namespace, name string) (map[string][]byte, error) {
-	data, err := s.Workspaces.Secret(ctx, workspace, namespace, name)
+// Secret returns a Secret of a workspace.
+func (s workspaceSecrets) Secret(ctx context.Context, workspace, namespace, name string) (*corev1.Secret, error) {
+	secret, err := s.Workspaces.Secret(ctx, workspace, namespace, name)
 	if errors.Is(err, credentials.ErrNotFound) {
 		err = fmt.Errorf("%w: %w", requester.ErrNoSecret, err)
 	}
-	return data, err
+	return secret, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/client-go/kubernetes/fake"
 
+	"socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
@@ -30,6 +31,10 @@ func TestSecretsOfWorkspaces(t *testing.T) {
 	}
 	t.Cleanup(client.CloseIdle)
 	secrets := NewOptions().secrets(&manager.Config{KCP: client}, fake.NewClientset())
+	object, err := secrets.(backup.SecretObjects).SecretObject(t.Context(), "shop", v1alpha1.SecretReference{Name: "tls"})
+	if err != nil || len(object.Labels) == 0 {
+		t.Errorf("SecretObject() = %v, %v, want a Secret with its labels", object, err)
+	}
 	for name, want := range map[string]string{"tls": "", "hidden": "labels", "none": "no Secret default/none", "account": "account password"} {
 		data, err := secrets.Secret(t.Context(), "shop", v1alpha1.SecretReference{Name: name})
 		switch {

@@ -184,7 +184,7 @@ func sealedSecret(ctx context.Context, repo *repository.Repository, s repository
 		if err != nil {
 			return nil, err
 		}
-		return recovery.StoredSecret{Data: data}.Seal(password)
+		return recovery.StoredSecret{Data: data, Type: s.SecretType, Labels: s.SecretLabels}.Seal(password)
 	}
 	archive, err := repo.ReadFile(ctx, s.Tree, activeArchive, corev1.MaxSecretSize)
 	if errors.Is(err, fs.ErrNotExist) {

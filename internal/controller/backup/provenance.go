@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 
@@ -28,12 +29,18 @@ const (
 	maxManifestBytes = 768 << 10
 )
 
+// SecretObjects is a source of Secrets that also knows their types and labels.
+type SecretObjects interface {
+	// SecretObject is like Secrets.Secret, but returns the whole object.
+	SecretObject(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (*corev1.Secret, error)
+}
+
 // provenance is what a recovery requires in addition to a backup's files.
 type provenance struct {
 	// manifest is the JSON of the guest's Infra, or "".
 	manifest string
-	// secret is the data of the guest's Secret. It is nil if the contract has none, or if keepsSecret is true.
-	secret map[string][]byte
+	// secret is the guest's Secret. It is nil if the contract has none, or if keepsSecret is true.
+	secret *corev1.Secret
 	// keepsSecret means that the guest's Secret is unknown, so the snapshot names that of the previous one.
 	keepsSecret bool
 }
@@ -58,11 +65,19 @@ func (p *pass) readProvenance(ctx context.Context) provenance {
 	if ref == nil || p.Secrets == nil {
 		return provenance{manifest: found.manifest}
 	}
-	data, err := p.Secrets.Secret(limited, p.key.Workspace, *ref)
-	if err == nil && p.guestHas(ctx, data) {
-		return provenance{manifest: found.manifest, secret: data}
+	secret, err := p.secretObject(limited, *ref)
+	if err == nil && p.guestHas(ctx, secret.Data) {
+		return provenance{manifest: found.manifest, secret: secret}
 	}
 	return found
+}
+
+func (p *pass) secretObject(ctx context.Context, ref v1alpha1.SecretReference) (*corev1.Secret, error) {
+	if objects, ok := p.Secrets.(SecretObjects); ok {
+		return objects.SecretObject(ctx, p.key.Workspace, ref)
+	}
+	data, err := p.Secrets.Secret(ctx, p.key.Workspace, ref)
+	return &corev1.Secret{Data: data}, err
 }
 
 // guestHas reports whether the guest has a Secret. A backup must contain no other one: the data may not work with it,
@@ -91,11 +106,13 @@ func (p *pass) commit(ctx context.Context, w *repository.Writer, s repository.Sn
 		s.Size = max(s.Size-w.SizeBelow(ctx, s.Tree, project.SavedImages), min(s.Size, 1))
 	}
 	if from.secret != nil {
-		if s.Secret, err = w.SaveSecret(ctx, from.secret); err != nil {
+		s.SecretType, s.SecretLabels = string(from.secret.Type), from.secret.Labels
+		if s.Secret, err = w.SaveSecret(ctx, from.secret.Data); err != nil {
 			return s, err
 		}
 	} else if from.keepsSecret && len(p.snapshots) > 0 {
-		s.Secret = p.snapshots[0].Secret
+		last := &p.snapshots[0]
+		s.Secret, s.SecretType, s.SecretLabels = last.Secret, last.SecretType, last.SecretLabels
 	}
 	return w.Commit(ctx, s)
 }

@@ -2,11 +2,13 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -19,12 +21,24 @@ func (s fixedSecret) Secret(context.Context, string, v1alpha1.SecretReference) (
 	return maps.Clone(s), nil
 }
 
+// labeledSecret has a type, a label with its token, and more labels than a backup keeps.
+type labeledSecret struct{ fixedSecret }
+
+func (s labeledSecret) SecretObject(context.Context, string, v1alpha1.SecretReference) (*corev1.Secret, error) {
+	secret := &corev1.Secret{Type: "example.com/token", Data: maps.Clone(s.fixedSecret)}
+	secret.Labels = map[string]string{"example.com/version": string(secret.Data["token"])}
+	for i := range 100 {
+		secret.Labels[fmt.Sprint("filler-", i)] = ""
+	}
+	return secret, nil
+}
+
 func TestBackupHasTheSecretOfItsGuest(t *testing.T) {
 	w, secret := newWorld(t), fixedSecret{"token": []byte("first")}
 	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "shop", UID: "shop"}, Spec: v1alpha1.InfraSpec{
 		Contracts: []v1alpha1.Contract{{Name: "db"}}, Secrets: []v1alpha1.ContractSecret{{Contract: "db", SecretRef: v1alpha1.SecretReference{Name: "shop"}}},
 	}}
-	w.r.Secrets = secret
+	w.r.Secrets = labeledSecret{secret}
 	w.r.Infra = func(context.Context, *v1alpha1.ComputeContract) (*v1alpha1.Infra, error) {
 		return infra.DeepCopy(), nil
 	}
@@ -42,6 +56,9 @@ func TestBackupHasTheSecretOfItsGuest(t *testing.T) {
 		require.Error(t, err)
 		opened, err := recovery.OpenSecret(answer.SealedSecret, []string{password})
 		require.NoError(t, err)
+		require.Equal(t, "example.com/token", opened.Type)
+		require.Equal(t, string(opened.Data["token"]), opened.Labels["example.com/version"])
+		require.Len(t, opened.Labels, 64)
 		return string(opened.Data["token"])
 	}
 	deliver := func() {

@@ -9,10 +9,11 @@ import (
 	"path/filepath"
 	"regexp"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
-	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -31,17 +32,26 @@ var ErrNoSecret = errors.New("cannot read the Secret")
 // cluster. For any other workspace, it reads them from that workspace.
 type ClusterSecrets struct {
 	// Cluster is the client for the host cluster.
-	Cluster corev1.SecretsGetter
+	Cluster typedcorev1.SecretsGetter
 	// Namespace is the default for references without a namespace.
 	Namespace string
 	// Workspaces reads the Secrets of other workspaces. If it is nil, their guests get no Secrets.
 	Workspaces interface {
-		Secret(ctx context.Context, workspace, namespace, name string) (map[string][]byte, error)
+		Secret(ctx context.Context, workspace, namespace, name string) (*corev1.Secret, error)
 	}
 }
 
 // Secret implements Secrets.
 func (s ClusterSecrets) Secret(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (map[string][]byte, error) {
+	secret, err := s.SecretObject(ctx, workspace, ref)
+	if err != nil {
+		return nil, err
+	}
+	return secret.Data, nil
+}
+
+// SecretObject implements backup.SecretObjects.
+func (s ClusterSecrets) SecretObject(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (*corev1.Secret, error) {
 	if workspace != framework.DefaultWorkspace {
 		if s.Workspaces == nil {
 			return nil, fmt.Errorf("%w: %s: this installation does not read Secrets from workspaces", ErrNoSecret, ref.Name)
@@ -59,7 +69,7 @@ func (s ClusterSecrets) Secret(ctx context.Context, workspace string, ref v1alph
 	if err != nil {
 		return nil, fmt.Errorf("secret %s/%s: %w", namespace, ref.Name, err)
 	}
-	return found.Data, nil
+	return found, nil
 }
 
 // DirectorySecrets reads Secrets from the files <dir>/<name>/<key>, for a server without a cluster.

@@ -52,6 +52,15 @@ func (s *Store) Secret(_ context.Context, _ string, ref v1alpha1.SecretReference
 	return s.data(ref.Name)
 }
 
+var _ backup.SecretObjects = (*Store)(nil)
+
+// SecretObject implements backup.SecretObjects.
+func (s *Store) SecretObject(_ context.Context, _ string, ref v1alpha1.SecretReference) (*corev1.Secret, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.read("", ref.Name)
+}
+
 // Replace changes the data of an existing Secret.
 func (s *Store) Replace(ctx context.Context, name string, data map[string][]byte) error {
 	s.mu.Lock()

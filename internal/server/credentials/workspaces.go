@@ -71,8 +71,8 @@ func (w *Workspaces) Get(ctx context.Context, workspace, name string) (Credentia
 	return c, nil
 }
 
-// Secret returns the data of a workspace's Secret, for delivery to one of the workspace's guests.
-func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name string) (map[string][]byte, error) {
+// Secret returns a workspace's Secret, for delivery to one of the workspace's guests.
+func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name string) (*corev1.Secret, error) {
 	if err := checkNames(workspace, name); err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name stri
 	if len(secret.Data[IdentifierKey]) > 0 && len(secret.Data[PasswordKey]) > 0 {
 		return nil, fmt.Errorf("%w: Secret %s/%s contains an account password (keys %s and %s) and cannot be sent to a guest", ErrNotFound, w.namespace, name, IdentifierKey, PasswordKey)
 	}
-	return secret.Data, nil
+	return secret, nil
 }
 
 // find queries the shards one by one, starting with the shard that last had the workspace. If no
