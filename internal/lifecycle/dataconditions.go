@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -22,7 +23,7 @@ const lossRetention = 30 * 24 * time.Hour
 // if the problem persists until a user acts.
 var dataReasons = map[string]bool{
 	v1alpha1.ReasonRepositoryMissing: true, v1alpha1.ReasonRepositoryDamaged: true, v1alpha1.ReasonRepositoryFull: true,
-	v1alpha1.ReasonWrongPassword: true, v1alpha1.ReasonNoSpace: true, v1alpha1.ReasonSuperseded: true,
+	v1alpha1.ReasonWrongPassword: true, v1alpha1.ReasonNoSpace: true, v1alpha1.ReasonSuperseded: true, fault.ReasonRepositoryUnreadable: true,
 	v1alpha1.ReasonAgentTooOld: true, v1alpha1.ReasonBackupNotFound: true, v1alpha1.ReasonUnknownGuest: true, v1alpha1.ReasonPrepareFailed: true, v1alpha1.ReasonLinkOutsidePaths: true,
 	v1alpha1.ReasonStorageUnavailable: false, v1alpha1.ReasonInconsistent: true, v1alpha1.ReasonFinalBackupFailed: false,
 	v1alpha1.ReasonSecretMissing: false, v1alpha1.ReasonPathMissing: false, v1alpha1.ReasonHookFailed: false, v1alpha1.ReasonOverdue: false,

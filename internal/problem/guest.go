@@ -89,6 +89,9 @@ func (g *guest) problems() []Problem {
 		if g.deployment.IsProject() {
 			problems[i].adaptToProject()
 		}
+		if problems[i].Reason == v1alpha1.ReasonSuperseded && compute.StartedEmpty(g.current) {
+			problems[i].preferStoredData()
+		}
 	}
 	if change := cmp.Or(g.announcedEnd(), g.stuckReplacement()); change != nil {
 		problems = append(problems, *change)
@@ -117,6 +120,12 @@ func (p *Problem) adaptToProject() {
 		p.Remedy = "In a cluster, allow the controller to read the Secret. If the Secret was deleted, deploy the project from its directory"
 		p.Command = p.command("deploy NAME")
 	}
+}
+
+// preferStoredData replaces the advice to claim the backups for a guest that may have started with a wrong storage.
+func (p *Problem) preferStoredData() {
+	p.Remedy = "This guest started empty, and the storage has the data of another one. Copy what you need from this guest, and replace it with one that gets that data"
+	p.Command, p.Then = p.command("stage NAME"), [][]string{p.command("request NAME")}
 }
 
 // addReplacement completes the remedy for a failed script. It prints the commands that end the guest only after

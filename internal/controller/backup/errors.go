@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -28,6 +29,8 @@ var (
 	errGivenUp = errors.New("the final backup failed")
 	// errInconsistent means that files changed although the guest was fenced.
 	errInconsistent = errors.New("files changed during the final backup")
+	// errUnreadable accompanies repository.ErrDamaged if the damage prevents every backup and restore.
+	errUnreadable = errors.New("the repository cannot be opened")
 
 	errStopped     = &problem{v1alpha1.ReasonStopped, "the guest is stopped; the command `kubectl infra start` starts it"}
 	errUnreachable = &problem{v1alpha1.ReasonGuestUnreachable, "the guest does not answer SSH; check the guest, its host and the requester's network"}
@@ -94,6 +97,8 @@ func explain(c *v1alpha1.ComputeContract, err error, fallback string) *problem {
 func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 	name := contractName(c)
 	switch {
+	case errors.Is(err, storage.ErrReadOnly):
+		return problemf(v1alpha1.ReasonStorageUnavailable, "cannot write the backups of %s; give %s the permission to write and delete, which even a restore requires: %v", name, locationName(c), err)
 	case errors.Is(err, storage.ErrUnavailable), errors.Is(err, storage.ErrInvalidLocation):
 		if !compute.OwnsData(c) {
 			return problemf(v1alpha1.ReasonStorageUnavailable, "cannot read the backups of %s, so its guest waits; check %s: %v", name, locationName(c), err)
@@ -106,14 +111,27 @@ func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 			return problemf(v1alpha1.ReasonWrongPassword, "the password does not open the backups of %s; correct the key password in %s", name, locationName(c))
 		}
 		return problemf(v1alpha1.ReasonWrongPassword, "no default password opens the backups of %s; import the recovery key of the installation that wrote them, or put their password in a Secret", name)
+	case errors.Is(err, repository.ErrSuperseded) && compute.StartedEmpty(c):
+		return problemf(v1alpha1.ReasonSuperseded, "another guest owns the backups of %s, and this guest started empty; stage and request the contract to get those backups, "+
+			"or run backup --claim only if you want this guest's data instead", name)
 	case errors.Is(err, repository.ErrSuperseded):
 		return problemf(v1alpha1.ReasonSuperseded, "a newer guest owns the backups of %s; release this guest, or run backup --claim", name)
 	case errors.Is(err, repository.ErrFull):
 		return repositoryFull(c)
+	case errors.Is(err, errUnreadable):
+		return unreadable(c, err)
 	case errors.Is(err, repository.ErrDamaged), errors.Is(err, transfer.ErrIncomplete) && !compute.OwnsData(c):
 		return problemf(v1alpha1.ReasonRepositoryDamaged, "the backups of %s are damaged; check the storage with `restic check --read-data`, and set data.from to an intact backup if a restore fails: %v", name, err)
 	}
 	return nil
+}
+
+func unreadable(c *v1alpha1.ComputeContract, err error) *problem {
+	reason := v1alpha1.ReasonRepositoryDamaged
+	if compute.OwnsData(c) {
+		reason = fault.ReasonRepositoryUnreadable
+	}
+	return problemf(reason, "no backup of %s can be stored or restored; repair the directory %s in the storage: %v", contractName(c), c.Spec.Backup.Repository, err)
 }
 
 // raiseLimitCommand returns the command that makes room for a number of bytes and their history.

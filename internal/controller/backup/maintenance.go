@@ -60,6 +60,8 @@ func (p *pass) maintain(ctx context.Context) error {
 		m.failedAt = time.Time{}
 	}
 	switch {
+	case errors.Is(err, errUnreadable): // The next backup that succeeds proves the repair.
+		return err
 	case errors.Is(err, repository.ErrDamaged):
 		m.repairOwed = m.repairOwed || m.damage == ""
 		m.damage = explain(p.c, err, v1alpha1.ReasonRepositoryDamaged).message

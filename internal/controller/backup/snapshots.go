@@ -45,11 +45,14 @@ func (p *pass) open(ctx context.Context) error {
 	if errors.Is(err, repository.ErrNotFound) {
 		return nil
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		p.repo = repo
+		err = p.list(ctx)
 	}
-	p.repo = repo
-	return p.list(ctx)
+	if errors.Is(err, repository.ErrDamaged) {
+		return fmt.Errorf("%w: %w", errUnreadable, err)
+	}
+	return err
 }
 
 // create creates the repository if it does not exist. Only a task that is about to write calls it, so

@@ -18,6 +18,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -45,6 +46,7 @@ var normalReasons = []string{
 // lastingReasons are the reasons that Overdue does not replace, because no retry can resolve them.
 var lastingReasons = []string{
 	v1alpha1.ReasonSuperseded, v1alpha1.ReasonRepositoryMissing, v1alpha1.ReasonWrongPassword, v1alpha1.ReasonAgentTooOld,
+	fault.ReasonRepositoryUnreadable,
 }
 
 // withStatus returns a copy of c in which this controller's part of the status comes from source.

@@ -44,6 +44,9 @@ func AwaitsRestore(c *v1alpha1.ComputeContract) bool {
 	return createdWithData && !Claimed(c) && !Configured(c)
 }
 
+// StartedEmpty reports whether a guest has received neither a backup nor an earlier disk.
+func StartedEmpty(c *v1alpha1.ComputeContract) bool { return Data(c).Restored == v1alpha1.FromNone }
+
 // MayReceiveUserData reports whether the state of a new guest's data allows its services to start.
 func MayReceiveUserData(c *v1alpha1.ComputeContract) bool {
 	if c.Spec.Data == nil || Adopted(c) {

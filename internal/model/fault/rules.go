@@ -11,6 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// ReasonRepositoryUnreadable is a reason of BackedUp. Unlike RepositoryDamaged, it means that the damage prevents new backups.
+const ReasonRepositoryUnreadable = "RepositoryUnreadable"
+
 // Patience is how long a step that normally takes seconds may last.
 const Patience = 5 * time.Minute
 
@@ -166,8 +169,15 @@ var otherRules = []Rule{{
 }, {
 	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: v1alpha1.ReasonRepositoryDamaged}, Owner: backup,
 	Group: Data, Problem: Problem{
-		Severity: Warning, Remedy: "New backups are complete. Wait until the damaged ones expire, or repair the storage and take a backup",
+		Severity: Warning, Remedy: "The next backup sends missing data again, and damaged backups expire. To end the problem sooner, or if a key file is damaged, repair the storage and take a backup",
 		Command: "backup NAME",
+	},
+}, {
+	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: ReasonRepositoryUnreadable}, Owner: backup,
+	Group: Data, Problem: Problem{
+		Severity: Critical, Command: "backup NAME",
+		Remedy: "No backup can be stored or restored. Repair the file that the cause names, and take a backup. " +
+			"If you cannot repair it, move the repository's directory out of the storage, and add --claim to start a new one",
 	},
 }, {
 	When: When{Condition: v1alpha1.ConditionBackedUp, Except: harmlessDataReasons}, Owner: backup,
