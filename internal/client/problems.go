@@ -11,7 +11,9 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/problem"
@@ -40,20 +42,35 @@ func FindSubject(w *problem.Workspace, r Reference) (problem.Subject, error) {
 	if r.Kind == ComputeContracts && w.Contracts[r.Name] != nil {
 		return w.SubjectOfContract(r.Name), nil
 	}
+	subject := problem.Subject{Kind: r.Kind.Name, Name: r.Name, Contract: r.Contract}
 	for _, d := range w.Deployments {
 		if d.Target != r.Target {
 			continue
 		}
-		if r.Contract != "" && d.Declared(r.Contract) == nil && !hasHistory(d, r.Contract) {
+		if r.Contract != "" && d.Declared(r.Contract) == nil && !hasHistory(d, r.Contract) && !hasDeletedLoss(w, subject) {
 			return problem.Subject{}, NoSuchContract(d, fmt.Sprintf("%q", r.Contract))
 		}
-		return problem.Subject{Kind: d.Kind.Name, Name: d.Name, Contract: r.Contract}, nil
+		return subject, nil
+	}
+	if hasDeletedLoss(w, subject) {
+		return subject, nil
 	}
 	if r.EitherKind {
 		r.Kind, r.EitherKind = EphemeralInfras, false
 		return FindSubject(w, r)
 	}
 	return problem.Subject{}, fmt.Errorf("%q was not found: to see the names of your guests, run kubectl infra list", r.Name)
+}
+
+func hasDeletedLoss(w *problem.Workspace, s problem.Subject) bool {
+	for i := range w.Repos {
+		for _, loss := range recovery.DeletedLosses(&w.Repos[i]) {
+			if s.Concerns(problem.Subject{Kind: Infras.Name, Name: loss.Name, Contract: loss.Contract}) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // hasHistory reports whether the status still mentions a contract.
@@ -90,6 +107,14 @@ func (c *Client) RefreshReports(ctx context.Context, w *problem.Workspace, subje
 
 // Dismiss stops a loss from being a problem. It updates both the server and the workspace.
 func (c *Client) Dismiss(ctx context.Context, w *problem.Workspace, p *problem.Problem) error {
+	for i := range w.Repos {
+		if key := recovery.LossAnnotation(p.LostAward); w.Repos[i].Annotations[key] != "" {
+			delete(w.Repos[i].Annotations, key)
+			patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:null}}}`, key)
+			_, err := c.API.AtprotoRepos().Patch(ctx, w.Repos[i].Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+			return err
+		}
+	}
 	i := slices.IndexFunc(w.Deployments, func(d *Deployment) bool { return d.Kind.Name == p.Kind && d.Name == p.Name })
 	d := w.Deployments[i]
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{

@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/health"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -51,6 +52,11 @@ func lacksFinalBackup(cc *v1alpha1.ComputeContract) bool {
 	return finalBackupFailure(cc) != "" && !rolledBack
 }
 
+// forgoesFinalBackup reports whether the user has skipped a guest's final backup, or had stopped the guest.
+func forgoesFinalBackup(cc *v1alpha1.ComputeContract) bool {
+	return annotation.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup]) || cc.Spec.PowerState == v1alpha1.PowerStopped
+}
+
 // appendLoss adds the loss of a guest, unless there is no reason or the guest never ran.
 func (s step) appendLoss(losses []v1alpha1.GuestLoss, cc *v1alpha1.ComputeContract, reason string) []v1alpha1.GuestLoss {
 	attempt := cc.Status.Attempt
@@ -58,6 +64,9 @@ func (s step) appendLoss(losses []v1alpha1.GuestLoss, cc *v1alpha1.ComputeContra
 		return losses
 	}
 	if cc.Status.HeldAt == nil && compute.AwaitsRestore(cc) {
+		return losses
+	}
+	if s.mode == modeDeleting && forgoesFinalBackup(cc) {
 		return losses
 	}
 	loss := v1alpha1.GuestLoss{

@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -82,6 +83,20 @@ func TestLossLastsUntilItIsDismissedOrAWeekOld(t *testing.T) {
 	only(t, w, now)
 	infra.Annotations[v1alpha1.AnnotationDismissedLosses] += ",key"
 	require.Empty(t, List(w, now))
+}
+
+func TestLossOutlivesItsDeletedInfra(t *testing.T) {
+	w, infra, _ := runningGuest()
+	w.Add(&v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{
+		recovery.LossAnnotation("key"): `{"name": "db", "contract": "main", "award": "key", "at": "2030-01-10T12:00:00Z", "keptUntil": "2030-01-11T12:00:00Z"}`,
+		recovery.LossAnnotation("bad"): "{",
+	}}})
+	infra.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
+	require.Equal(t, []string{"undelete", "db-main-old", "--award", "key"}, only(t, w, now).Command, "a new Infra has the name")
+	w.Deployments = nil
+	require.Equal(t, []string{"undelete", "db/main", "--award", "key"}, only(t, w, now).Command)
+	require.Equal(t, []string{"status", "db/main", "--dismiss"}, only(t, w, now.Add(25*time.Hour)).Command)
+	require.Empty(t, List(w, now.Add(7*24*time.Hour)))
 }
 
 func TestUnreadKindIsAProblemWithBoundedText(t *testing.T) {

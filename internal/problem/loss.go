@@ -55,6 +55,21 @@ func (w *Workspace) ofLosses(d *view.Deployment, shadowed bool, now time.Time) (
 	return problems
 }
 
+// ofDeletedInfras returns a problem for each loss that an AtprotoRepo remembers.
+func (w *Workspace) ofDeletedInfras(repo *v1alpha1.AtprotoRepo, now time.Time) (problems []Problem) {
+	for _, loss := range recovery.DeletedLosses(repo) {
+		infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: loss.Name}}
+		infra.Status.Losses = []v1alpha1.GuestLoss{loss.GuestLoss}
+		for _, d := range w.Deployments {
+			if d.Kind == view.Infras && d.Name == loss.Name && d.Meta.DeletionTimestamp == nil { // A new Infra has the name.
+				infra.Spec.Contracts, infra.Status.Guests = d.Spec.Contracts, d.Status.Guests
+			}
+		}
+		problems = append(problems, w.ofLosses(view.AsDeployment(infra), false, now)...)
+	}
+	return problems
+}
+
 // ofShrunkenData returns a problem for each contract whose backups have lost nearly all of their data.
 func ofShrunkenData(d *view.Deployment, now time.Time) (problems []Problem) {
 	for _, data := range d.Status.Data {

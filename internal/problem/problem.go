@@ -93,6 +93,7 @@ func List(w *Workspace, now time.Time) []Problem {
 	}
 	for i := range w.Repos {
 		problems = append(problems, ofAccount(&w.Repos[i], now)...)
+		problems = append(problems, w.ofDeletedInfras(&w.Repos[i], now)...)
 	}
 	problems = append(problems, w.ofGuests(now)...)
 	problems = append(problems, w.ofHost()...)

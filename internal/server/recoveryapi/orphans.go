@@ -103,6 +103,9 @@ func (s *Server) adopt(ctx context.Context, repo string, request recovery.AdoptR
 		ctx := context.WithValue(ctx, adoptionKey{}, contract.Status.DeepCopy())
 		options := &metav1.CreateOptions{}
 		_, err = s.Contracts.Create(ctx, contract, s.ValidateContract(ctx, options), options)
+		if err == nil && request.Undelete {
+			s.forgetLoss(ctx, request.Award)
+		}
 		return recovery.AdoptResponse{ComputeContract: adopted.Name}, err
 	})
 }

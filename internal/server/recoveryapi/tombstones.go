@@ -44,9 +44,11 @@ func (s *Server) tombstones() etcdstore.Documents[tombstone] {
 }
 
 // KeepTombstone implements registry.Kind.BeforeUpdate for Infras. However an Infra was deleted, only an
-// update removes its guests from the status, or its finalizer. The tombstone is therefore stored first.
+// update removes its guests from the status, or its finalizer. The tombstone is therefore stored first, as is the loss of
+// a deleted guest.
 func (s *Server) KeepTombstone(ctx context.Context, obj, old runtime.Object) error {
 	is, was := obj.(*socialweb.Infra), old.(*socialweb.Infra)
+	s.keepLosses(ctx, is, was)
 	t := tombstone{Awards: map[string]string{}, Deleted: was.DeletionTimestamp != nil, CreatedAt: s.Clock.Now()}
 	var longest int32
 	for _, g := range was.Status.Guests {

@@ -56,6 +56,18 @@ func (o *owner) shrink() {
 		kubectl infra ssh web -- rm /srv/notes/large && kubectl infra backup web`)
 }
 
+// startInWrongStorage leaves a guest that has started empty, although the storage now has a backup with the note "one".
+func (o *owner) startInWrongStorage() guest {
+	g := o.startNotesGuest()
+	o.note("web", "one")
+	o.Shell("kubectl infra delete web --yes && mv data/backups/default/web aside")
+	o.createNotes("web", "", "")
+	g = o.awaitGuest("web", g)
+	o.backUp("web", g)
+	o.Shell("mv data/backups/default/web wrong && mv aside data/backups/default/web && ! kubectl infra backup web")
+	return g
+}
+
 // endByPowerOff ends a guest that has written a file, and whose contract is still requested.
 func (o *owner) endByPowerOff(t *testing.T, keepSeconds int) {
 	o.RunIn(t, fmt.Sprintf(`{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": "web"},
@@ -114,6 +126,24 @@ func TestTheCommandsOfAProblemEndIt(t *testing.T) {
 			o.startNotesGuest()
 			o.Shell("kubectl infra resize web --memory 2Gi && kubectl infra backup web && kubectl infra undelete web --replace")
 			o.obey(v1alpha1.ReasonSuperseded, nil)
+		},
+		"Superseded, started empty": func(t *testing.T, o *owner) {
+			g := o.startInWrongStorage()
+			o.Shell(strings.Join(o.awaitStatus(1, v1alpha1.ReasonSuperseded)[0].CommandLines("kubectl infra", ""), "\n"))
+			o.awaitGuest("web", g)
+			require.Contains(t, o.notes("web"), "one")
+		},
+		"GuestLost, deleted": func(_ *testing.T, o *owner) {
+			o.startInWrongStorage() // Its final backups fail at once.
+			o.Shell("kubectl infra delete web --yes")
+			o.Shell(o.awaitStatus(1, problem.ReasonGuestLost)[0].CommandLine("kubectl infra", ""))
+			o.awaitStatus(1, v1alpha1.ReasonSuperseded)
+			o.Shell("kubectl infra delete web --yes --skip-backup")
+			o.awaitStatus(0, "")
+			o.Shell("kubectl infra undelete web && kubectl infra delete web --yes")
+			o.awaitStatus(1, problem.ReasonGuestLost)
+			o.Shell("kubectl infra status web --dismiss")
+			o.awaitStatus(0, "")
 		},
 		"PathMissing": func(_ *testing.T, o *owner) {
 			o.startNotesGuest()
