@@ -53,7 +53,8 @@ func EvidenceQuery(o *Observed, decision *Decision) *recovery.Query {
 	}
 	claim := decision.starts(d)
 	held := func(conditions []metav1.Condition) bool { return holdReason(conditions) == v1alpha1.ReasonUnknownGuest }
-	if !claim && !held(d.Status.Conditions) && !held(decision.Status.Conditions) {
+	endsWithoutGuests := d.Status.EndedAt == nil && decision.Status.EndedAt != nil && !o.managesGuests()
+	if !claim && !endsWithoutGuests && !held(d.Status.Conditions) && !held(decision.Status.Conditions) {
 		return nil
 	}
 	return &recovery.Query{Claim: claim, Record: d.Status.Record.URI}
@@ -283,10 +284,23 @@ func (o *Observed) replacementReleased() bool {
 // another writer has published.
 func (o *Observed) displayOnly() bool {
 	d := o.Deployment
-	if modeOf(d) != modeLive || len(d.Status.Requests)+len(d.Status.Replacements)+len(o.Untracked) > 0 {
+	if modeOf(d) != modeLive || o.managesGuests() {
 		return false
 	}
-	return o.observer() || len(o.unknown) > 0 && !overdue(d, o.Now)
+	return o.observer() || o.mayBeForeignJob() || len(o.unknown) > 0 && !overdue(d, o.Now)
+}
+
+func (o *Observed) managesGuests() bool {
+	return len(o.Deployment.Status.Requests)+len(o.Deployment.Status.Replacements)+len(o.Untracked) > 0
+}
+
+// mayBeForeignJob reports whether other software may run an EphemeralInfra, even after a takeover. Only that software
+// can end its guests, and it needs the record for that.
+func (o *Observed) mayBeForeignJob() bool {
+	if o.EvidenceErr != nil {
+		return overdue(o.Deployment, o.Now)
+	}
+	return o.Evidence != nil && o.Evidence.ForeignJob
 }
 
 // decideDisplayOnly sets only the conditions, so that the record's status is not overwritten.
@@ -297,7 +311,11 @@ func (o *Observed) decideDisplayOnly() Decision {
 	out.Status.ObservedGeneration, out.Status.Guests = d.Generation, nil
 	out.Status.Conditions = o.conditions(modeLive, results, &out)
 	out.health = o.health(modeLive, results, &out.Status)
-	if d.Status.ExpiresAt != nil && !o.observer() {
+	switch {
+	case d.Status.ExpiresAt == nil || o.observer():
+	case overdue(d, o.Now):
+		out.RequeueAt = o.Now.Add(recheckHold)
+	default:
 		out.RequeueAt = d.Status.ExpiresAt.Time
 	}
 	return out

@@ -1,13 +1,18 @@
 package lifecycle
 
 import (
+	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -53,4 +58,48 @@ func TestGuestOutlivesAnOwnerOnAnotherServer(t *testing.T) {
 	cc.Annotations, cc.Status.RequestedAt = OwnerAnnotation(KindInfra, "web", "1"), at(0)
 	verb, _ := DecideContract(cc, HolderGone, now)
 	require.Equal(t, Leave, verb)
+}
+
+// indexOnly is a repository whose only record is an index that lists the EphemeralInfra "job".
+type indexOnly struct {
+	market.Own
+	err error
+}
+
+func (indexOnly) List(context.Context, string) (map[string]*atproto.Record, error) { return nil, nil }
+
+func (r indexOnly) Get(context.Context, atproto.Key) (*atproto.Record, error) {
+	live := []any{map[string]any{"collection": lexicons.Infra, "rkey": "other"}, map[string]any{"collection": lexicons.EphemeralInfra, "rkey": "job"}}
+	return &atproto.Record{Value: map[string]any{"index": map[string]any{"live": live}}}, r.err
+}
+
+func TestExpiredJobOfOtherSoftwareStays(t *testing.T) {
+	for name, c := range map[string]struct {
+		rkey, entry string
+		phase       v1alpha1.ContractPhase
+		err         error
+		stays       bool
+	}{
+		"running":        {rkey: "job", phase: "Deployed", stays: true},
+		"finished":       {rkey: "job", phase: "Released", stays: true},
+		"outage":         {rkey: "job", phase: "Deployed", err: errors.New("503"), stays: true},
+		"not listed":     {rkey: "other", phase: "Deployed"},
+		"with our guest": {rkey: "job", phase: "Deployed", entry: "infra-web-front/7"},
+	} {
+		d := infra(v1alpha1.ContractRequested).withEntry(c.entry).withPhase(c.phase)
+		d.Kind, d.Spec.Record, d.Status.ExpiresAt = KindEphemeralInfra, &v1alpha1.RecordBinding{}, at(-time.Second)
+		d.Status.Record = &v1alpha1.RecordStatus{URI: "at://did:plc:a/" + lexicons.EphemeralInfra + "/" + c.rkey}
+		o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true, Claimed: true}, Listed: true}
+		if q := EvidenceQuery(o, new(Decide(o))); q != nil {
+			account := recovery.Account{DID: "did:plc:a", Records: indexOnly{err: c.err}}
+			o.Evidence, o.EvidenceErr = new(recovery.Index).Evidence(t.Context(), account, recovery.RepoState{}, *q)
+		}
+		decision := Decide(o)
+		require.Equal(t, c.stays, decision.Status.EndedAt == nil, name)
+		if c.stays {
+			require.Empty(t, decision.Actions, name)
+			require.Equal(t, d.Status.Contracts, decision.Status.Contracts, name)
+			require.Equal(t, now.Add(recheckHold), decision.RequeueAt, name)
+		}
+	}
 }

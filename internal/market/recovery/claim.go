@@ -91,6 +91,24 @@ func (a Account) withIndex(ctx context.Context, claim v1alpha1.ExecutorClaim) (v
 	return claim, err
 }
 
+// indexListsJob reports whether other software lists the record of an EphemeralInfra as one that it runs.
+func (a Account) indexListsJob(ctx context.Context, uri string) (bool, error) {
+	did, key := market.SplitURI(uri)
+	if did != a.DID || key.Collection != lexicons.EphemeralInfra {
+		return false, nil
+	}
+	record, err := a.Records.Get(ctx, IndexKey)
+	if err != nil || record == nil {
+		return false, err
+	}
+	index, _ := record.Value["index"].(map[string]any)
+	live, _ := index["live"].([]any)
+	return slices.ContainsFunc(live, func(item any) bool {
+		entry, _ := item.(map[string]any)
+		return entry["collection"] == key.Collection && entry["rkey"] == key.RKey
+	}), nil
+}
+
 // claim returns the account's executor claim. If the account has no executor, the method writes a
 // new claim. If another installation already runs guests, the new claim names that installation as
 // the executor.

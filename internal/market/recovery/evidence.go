@@ -55,6 +55,9 @@ type Evidence struct {
 	Preexisting []string `json:"preexisting,omitempty"`
 	// RecordInUse is true if Query.Record exists and has a guest or a finished contract.
 	RecordInUse bool `json:"recordInUse,omitempty"`
+	// ForeignJob is true if Query.Record is an EphemeralInfra without awards that the index of other software lists.
+	// It is set only for a query that has no other field.
+	ForeignJob bool `json:"foreignJob,omitempty"`
 }
 
 // RepoState is the state that the server derives from a repository's events.
@@ -119,6 +122,11 @@ func (x *Index) Evidence(ctx context.Context, a Account, state RepoState, q Quer
 	}
 	if q.ReadRecord {
 		if evidence.RecordInUse, err = a.inUse(ctx, q.Record, evidence.Awards); err != nil {
+			return nil, err
+		}
+	}
+	if q == (Query{Record: q.Record}) && len(evidence.Awards) == 0 {
+		if evidence.ForeignJob, err = a.indexListsJob(ctx, q.Record); err != nil {
 			return nil, err
 		}
 	}
