@@ -30,6 +30,8 @@ const unstagedLifetime = time.Minute
 type buildRecord struct {
 	ID string
 	At time.Time
+	// Architecture is that of the guest. It is empty if an earlier release has built the image.
+	Architecture string
 }
 
 // errUnbuilt means that a revision has an image that only the plugin can have built, because it has the sources.
@@ -45,9 +47,18 @@ func (f files) isSaved(pin string) bool {
 	return err == nil && saved.ID != "" && !slices.ContainsFunc(saved.blobs(), func(blob string) bool { return !exists(f.state(imagesDir, blob)) })
 }
 
-// builtImage returns the ID of the saved image for a name, or "".
+// isForeign reports whether a saved image is for the other architecture that guests can have.
+func (f files) isForeign(pin string) bool {
+	saved, _ := readJSON[savedImage](f.savedImageFile(pin))
+	config, _ := readJSON[struct{ Architecture string }](f.state(imagesDir, saved.Config)) // Docker reports a damaged image.
+	return config.Architecture != runtime.GOARCH && (config.Architecture == "amd64" || config.Architecture == "arm64")
+}
+
+// builtImage returns the ID of the saved image for a name. It returns "" if there is none, or if the data has brought
+// it from another architecture.
 func (f files) builtImage(image string) string {
-	if record, _ := readJSON[buildRecord](f.buildFile(image)); f.isSaved(record.ID) { // A new build replaces a damaged record.
+	record, _ := readJSON[buildRecord](f.buildFile(image)) // A new build replaces a damaged record.
+	if f.isSaved(record.ID) && (record.Architecture == runtime.GOARCH || !f.isForeign(record.ID)) {
 		return record.ID
 	}
 	return ""
@@ -57,7 +68,7 @@ func (f files) builtImage(image string) string {
 func (r *Runner) pinBuilt(ctx context.Context, v *revision) error {
 	for _, s := range v.services {
 		pin := v.pins[s.image]
-		if !project.IsBuilt(s.image) || r.isSaved(pin) {
+		if !project.IsBuilt(s.image) || r.isSaved(pin) && !r.isForeign(pin) {
 			continue
 		}
 		if id := r.builtImage(s.image); id != "" {
@@ -97,7 +108,7 @@ func (r *Runner) build(ctx context.Context, q *project.Request, log io.Writer) e
 		if err := r.guarded(ctx, func(ctx context.Context) error { return r.saveImage(ctx, ids[image], q.Room) }); err != nil {
 			return fmt.Errorf("a built image cannot be saved: %w", err)
 		}
-		if err := r.writeJSON(r.buildFile(image), buildRecord{ids[image], r.now()}); err != nil {
+		if err := r.writeJSON(r.buildFile(image), buildRecord{ids[image], r.now(), runtime.GOARCH}); err != nil {
 			return err
 		}
 	}

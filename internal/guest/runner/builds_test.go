@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -101,6 +102,26 @@ func TestGuestWithoutTheBuiltImageRunsItsLastGoodRevision(t *testing.T) {
 	warnings, err = g.check()
 	require.NoError(t, err)
 	require.Empty(t, warnings)
+	require.Equal(t, "built-2", g.runningImage())
+}
+
+func TestImageOfAnotherArchitectureIsBuiltAgain(t *testing.T) {
+	const image = project.BuiltRepository + ":a"
+	g := newGuest(t)
+	g.deployBuilt("a")
+	saved, err := readJSON[savedImage](g.savedImageFile("built-1"))
+	require.NoError(t, err)
+	other := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
+	require.NoError(t, g.writeJSON(g.state(imagesDir, saved.Config), map[string]string{"ID": saved.ID, "architecture": other}))
+	require.Equal(t, "built-1", g.builtImage(image), "this guest has built it, so another build would give the same result")
+
+	require.NoError(t, g.writeJSON(g.buildFile(image), buildRecord{ID: saved.ID}))
+	g.move()
+	g.settle()
+	require.Empty(t, g.builtImage(image))
+	_, err = g.check()
+	require.ErrorContains(t, err, "deploy in the project's directory")
+	g.deployBuilt("a")
 	require.Equal(t, "built-2", g.runningImage())
 }
 
