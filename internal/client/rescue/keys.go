@@ -106,7 +106,7 @@ func (p *Plan) keyNote() string {
 	switch i := p.lastingKey(); {
 	case p.rescue.NewKey:
 		return "New guests and new repositories get this installation's own key. " + p.exposed()
-	case i < 0 || len(p.Steps) == 0:
+	case i < 0 || p.rescue.Rehearsal && len(p.Steps) == 0:
 		return ""
 	case i > 0:
 		return fmt.Sprintf("Key %d in your file is the first that opens a backup, so this installation adopts it. If that key may have been stolen, add --new-key.", i+1)

@@ -3,6 +3,7 @@ package rescue
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -92,9 +93,20 @@ func (p *Plan) checkOffer(offer *Offer) {
 	advice := fmt.Sprintf("  To offer more, edit the section offer of standalone.yaml and restart the service. In a cluster, run: kubectl edit computeoffer %s\n"+
 		"  If other hosts will take some of the guests, add --ignore-capacity.", offer.Name)
 	if len(fitting) > 0 {
-		advice += "\n  To recover only the guests that fit, run: kubectl infra recover " + strings.Join(fitting, " ")
+		advice += "\n  To recover only the guests that fit, run: kubectl infra recover " + strings.Join(fitting, " ") + p.rescue.flags()
 	}
 	p.obstructf("this machine has no room for all guests of the earlier one: %s\n%s", strings.Join(excess, "; "), advice)
+}
+
+// flags returns the flags without which another run would read a different storage, or adopt a stolen key.
+func (r *Rescue) flags() (flags string) {
+	if r.Location.Name != "" {
+		flags = " --secret " + path.Join(r.Location.Namespace, r.Location.Name)
+	}
+	if r.NewKey {
+		flags += " --new-key"
+	}
+	return flags
 }
 
 func withGuest(used hostingv1.OfferedCapacity, size guestsize.Size) hostingv1.OfferedCapacity {
@@ -131,8 +143,12 @@ func (p *Plan) checkArchitecture(item *recoverplan.Item, offer *Offer) {
 	}
 	here := platforms[0].Architecture
 	if item.Declared.Architecture != here {
-		p.warnf(`the backup of %s is from %s, and this machine is %s, so its guest waits for another host. If its data is portable, run this meanwhile: `+
-			`kubectl patch infra %s -p '{"spec":{"contracts":[{"name":%q,"architecture":%[3]q}]}}'`, Name(item), report.Architecture, here, item.Name, item.Contract)
+		commands := fmt.Sprintf(`kubectl patch infra %s -p '{"spec":{"contracts":[{"name":%q,"architecture":%q}]}}'`, item.Name, item.Contract, here)
+		if item.Declared.Replace != v1alpha1.ReplaceOnChange { // Only that policy applies an edit to a request that waits.
+			commands += fmt.Sprintf(" && kubectl infra stage %s && kubectl infra request %[1]s", Name(item))
+		}
+		p.warnf("the backup of %s is from %s, and this machine is %s, so its guest waits for another host. If its data is portable, run this once the guest waits: %s",
+			Name(item), report.Architecture, here, commands)
 	}
 	if view.AsDeployment(item.Manifest).IsProject() {
 		p.warnf("images that %s has built on %s do not run on %s; to build them again, run kubectl infra deploy in the project's directory", Name(item), report.Architecture, here)

@@ -121,6 +121,34 @@ func TestPlanNamesAnotherArchitecture(t *testing.T) {
 	require.Empty(t, s.plan().Warnings)
 	s.offer.Status.Platforms[0].Architecture = "arm64"
 	require.Contains(t, s.plan().Warnings[0], `kubectl patch infra blog -p '{"spec":{"contracts":[{"name":"guest","architecture":"arm64"}]}}'`)
+	require.Contains(t, s.plan().Warnings[0], "' && kubectl infra stage blog && kubectl infra request blog")
+	s.repositories["blog"].manifest.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
+	require.NotContains(t, s.plan().Warnings[0], "stage")
+}
+
+func TestAdviceForTooLittleRoomKeepsTheFlags(t *testing.T) {
+	s := newSite(t, "blog", "wiki")
+	s.Location, s.NewKey, s.offer.Spec.Capacity = bucket, true, &hostingv1.OfferedCapacity{Guests: new(int32(1))}
+	for _, r := range s.repositories {
+		r.manifest.Spec.Backups[0].SecretRef, r.manifest.Spec.Secrets = &bucket, nil
+	}
+	require.ErrorContains(t, s.plan().Refusal(), "kubectl infra recover blog --secret bucket --new-key")
+}
+
+func TestPlanWithoutStepsNamesTheAdoptionOfTheKey(t *testing.T) {
+	s := newSite(t, "blog")
+	s.serve("blog")
+	s.facts.History[0].Receipt.Claimant = "new"
+	p := s.plan()
+	require.Empty(t, p.Steps)
+	require.Contains(t, notes(p), "add --new-key")
+}
+
+func TestTokenOfAServiceAccountReturnsAsOpaque(t *testing.T) {
+	s := newSite(t, "blog")
+	s.repositories["blog"].secret.Type = string(corev1.SecretTypeServiceAccountToken)
+	s.apply()
+	require.Empty(t, s.secrets["blog"].Type)
 }
 
 func TestEachGuestHasItsOwnResult(t *testing.T) {

@@ -67,7 +67,9 @@ func (p *Plan) openSecret(ctx context.Context, item *recoverplan.Item, sealed []
 	if !isProject {
 		delete(secret.Labels, view.LabelProject)
 	}
-	secret.Type = corev1.SecretType(opened.Type)
+	if kind := corev1.SecretType(opened.Type); kind != corev1.SecretTypeServiceAccountToken { // That type requires annotations.
+		secret.Type = kind
+	}
 	maps.Copy(secret.Labels, opened.Labels)
 	return secret, nil
 }
