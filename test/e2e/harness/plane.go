@@ -126,7 +126,10 @@ func (p *Plane) prepare() error {
 	if p.root, err = testkubectl.ModuleRoot(); err != nil {
 		return err
 	}
-	programs := []string{"etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "infra-apiserver"}
+	programs := []string{"etcd", "kube-apiserver", "kubectl", "infra-apiserver"}
+	if !p.options.NoControllerManager {
+		programs = append(programs, "kube-controller-manager")
+	}
 	if p.options.Controllers > 0 {
 		programs = append(programs, "infra-controller")
 	}
