@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -29,6 +30,10 @@ func (g DeclaredGuest) Resized(size Size, warn func(string)) *v1alpha1.Contract 
 	case c.Data == nil:
 	case size.MaxBackupSize != nil:
 		c.Data.MaxSize = size.MaxBackupSize
+		if known := g.remembered().Backups; len(known) > 0 && known[0].Size > c.Data.SizeLimit() {
+			warn(fmt.Sprintf("--max-backup-size %s is less than the newest backup, which has %s, so backups will fail; to allow them, run: kubectl infra resize %s --max-backup-size %s",
+				c.Data.MaxSize, units.FormatSize(known[0].Size), g.args(), units.Bytes(compute.BackupLimitFor(known[0].Size))))
+		}
 	case limitFollowsDisk(c):
 		raiseLimit(c.Data, suitable)
 	case suitable > c.Data.SizeLimit():
