@@ -43,7 +43,7 @@ func (p *Plan) Describe(item *recoverplan.Item, host string) string {
 	case recoverplan.Revived:
 		return "had ended; " + start
 	case recoverplan.Deleted:
-		return "is left out, because you had deleted or staged it; to bring it back: kubectl infra recover " + name
+		return "is left out, because you had deleted or staged it; see kubectl infra undelete for its disk, or bring its backup back: kubectl infra recover " + name
 	case recoverplan.Finished:
 		return "is left out, because it had ended; to run it again: kubectl infra recover " + name
 	case recoverplan.OtherAccount:

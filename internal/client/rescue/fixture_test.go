@@ -41,6 +41,8 @@ type repository struct {
 	secret   *recovery.StoredSecret
 	// damage is the error of a verification.
 	damage error
+	// unreadable makes every query fail.
+	unreadable bool
 }
 
 // A site implements Installation and Storage.
@@ -176,6 +178,9 @@ func (s storage) RequestBackups(ctx context.Context, q recovery.BackupRequest) (
 		return a, nil
 	}
 	r := s.repositories[q.Name]
+	if r.unreadable {
+		return a, errDamage
+	}
 	known, _ := s.BackupPasswords(ctx)
 	if q.Inspect != nil {
 		if s.earlier {

@@ -82,7 +82,7 @@ func (p *Plan) settleKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(p.facts.Backups, func(b recoverplan.Backup) bool { return !b.Locked && p.stored[b.Ref].key == nil }) ||
+	if slices.ContainsFunc(p.facts.Backups, func(b recoverplan.Backup) bool { return !b.Time.IsZero() && p.stored[b.Ref].key == nil }) ||
 		slices.ContainsFunc(contracts, func(c v1alpha1.ComputeContract) bool { return r.lacksKeyOf(&c) }) {
 		return nil
 	}
@@ -133,7 +133,7 @@ func (p *Plan) exposed() string {
 	}
 	text += ", with their Secrets and future backups, so change the storage's access keys and those Secrets."
 	if len(guests) > 0 {
-		text += " It also logs in to these guests until you replace them with kubectl infra move: " + strings.Join(guests, ", ") + "."
+		text += " It also logs in to these guests until you replace them with kubectl infra move NAME --to HOST: " + strings.Join(guests, ", ") + "."
 	}
 	return text
 }

@@ -50,6 +50,8 @@ func (p *Plan) judge(item *recoverplan.Item, now time.Time) (text string, fails 
 		return "has no backups, so its files would be lost with its host", false
 	case b.Locked:
 		return "no key opens its backups; add their key to --key, or name the Secret with their password in --secret", true
+	case b.Failure != "" && item.State == recoverplan.InPlace && !p.stored[item.Ref].keysTested:
+		return b.Failure + "; its guest still has the data, so remove the cause, and run: kubectl infra backup " + Name(item), true
 	case b.Failure != "":
 		return b.Failure, true
 	case item.Manifest == nil || view.AsDeployment(item.Manifest).Declared(item.Contract) == nil:
@@ -73,10 +75,11 @@ func (p *Plan) lacksSecret(item *recoverplan.Item) bool {
 func (p *Plan) Limits() (limits []string) {
 	r := p.rescue
 	var foreign []string
-	tested := false
+	tested, passed := false, false
 	for i := range p.Items {
 		item := &p.Items[i]
 		tested = tested || item.Backup != nil && p.stored[item.Ref].keysTested
+		passed = passed || item.Backup != nil && !item.Backup.Locked && item.Backup.Failure == "" && !item.Elsewhere && !item.State.LeftOut()
 		if r.usesKeys() && r.lacksKeyOf(item.Request) {
 			foreign = append(foreign, Name(item))
 		}
@@ -86,11 +89,16 @@ func (p *Plan) Limits() (limits []string) {
 		limits = append(limits, "No key was tested, because these backups use the password in the Secret "+r.Location.Name+". Keep a copy of that Secret.")
 	case len(r.Keys) == 0:
 		limits = append(limits, "No key was tested. To test the recovery key that you have saved, add --key FILE.")
+	case !tested && passed:
+		limits = append(limits, "No key was tested, because the server or the controller is older than this plugin. Upgrade both.")
 	case !tested:
-		limits = append(limits, "No key was tested, because that requires a readable backup and a server of this plugin's release.")
+		limits = append(limits, "No key was tested, because no backup could be read.")
 	}
 	if len(foreign) > 0 {
 		limits = append(limits, "Your key cannot log in to "+strings.Join(foreign, ", ")+". Save the output of: kubectl infra recovery-key export")
+	}
+	if !passed {
+		return limits
 	}
 	return append(limits, fmt.Sprintf("The rehearsal has read at most %s of the files in each backup, and has checked that the rest is present. "+
 		"It has not tested writes to the storage, your account's password or container registries.", units.FormatSize(recovery.VerifiedBytes)))

@@ -54,7 +54,7 @@ func TestRehearsalOnAWorkingInstallation(t *testing.T) {
 			require.Len(t, findings, 1)
 			require.Contains(t, findings[0].Text, tc.want)
 			require.Equal(t, tc.fails, findings[0].Fails)
-			require.Equal(t, tc.untested, strings.HasPrefix(p.Limits()[0], "No key was tested"))
+			require.Equal(t, tc.untested, strings.HasPrefix(strings.Join(p.Limits(), "\n"), "No key was tested"))
 			require.NoError(t, p.Refusal())
 			require.Empty(t, s.changes)
 		})
@@ -75,6 +75,7 @@ func TestKeyOfNewGuests(t *testing.T) {
 		"a repository of this site": {func(s *site) { s.repositories["wiki"].key = ownKey }, savedKey, false, ""},
 		"a guest of this site":      {func(s *site) { s.serve("wiki") }, savedKey, false, ""},
 		"a locked repository":       {func(s *site) { s.repositories["wiki"].key = otherKey }, savedKey, true, "backups above that cannot be opened"},
+		"an unreadable repository":  {func(s *site) { s.repositories["wiki"].unreadable = true }, savedKey, true, ""},
 		"another account's key": {func(s *site) {
 			delete(s.repositories, "wiki")
 			s.Names, s.repositories["blog"].award = []string{"blog"}, market.URI(bob, recovery.AwardKey("blog"))

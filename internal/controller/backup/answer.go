@@ -170,7 +170,7 @@ func verify(ctx context.Context, repo *repository.Repository, chosen repository.
 	defer cancel()
 	for i := 0; i < len(all) && limited.Err() == nil && errors.Is(err, repository.ErrDamaged); i++ {
 		if s := all[i]; s.ID != chosen.ID && len(s.Paths) > 0 && check(limited, s) == nil {
-			return fmt.Errorf("backup %s: %w; the newest intact backup is %s from %s, which --from selects", chosen.ID.Short(), err, s.ID.Short(), timeText(s.Time))
+			return fmt.Errorf("backup %s: %w; the newest intact backup is %s from %s, which `recover NAME --from ID` selects", chosen.ID.Short(), err, s.ID.Short(), timeText(s.Time))
 		}
 	}
 	return fmt.Errorf("backup %s: %w", chosen.ID.Short(), err)

@@ -99,7 +99,10 @@ func (s *Server) queryBackups(ctx context.Context, _ string, q backupRequest) (a
 		return &recovery.BackupAnswer{Pending: answer.Pending}, nil
 	}
 	if answer.Error != "" {
-		failure := apierrors.NewServiceUnavailable("cannot read the backup storage: " + answer.Error)
+		if q.Inspect == nil { // An inspection has other failures too.
+			answer.Error = "cannot read the backup storage: " + answer.Error
+		}
+		failure := apierrors.NewServiceUnavailable(answer.Error)
 		if answer.WrongPassword {
 			failure.ErrStatus.Details = &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: recovery.CauseWrongPassword}}}
 		}
