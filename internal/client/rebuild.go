@@ -84,8 +84,8 @@ func HeldReceipts(ctx context.Context, did, url string) (held []*socialweb.Marke
 // together with any errors.
 //
 // A guest for which the provider has no ledger is reported as lost if the account has rented it from
-// itself and has released it, or if ReportLost is true.
-func (c *Client) RequestOfferRebuild(ctx context.Context, name string, ReportLost bool) (names []string, refused error) {
+// itself and has released it, or if reportLost is true.
+func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLost bool) (names []string, refused error) {
 	offer, err := c.hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string, ReportLos
 		}
 		names = append(names, d.Name)
 		released := slices.ContainsFunc(history, func(r recovery.Rental) bool { return r.Released && r.Receipt.Key == d.Name })
-		if receipt.Claimant != string(offer.UID) && (ReportLost || released) {
+		if receipt.Claimant != string(offer.UID) && (reportLost || released) {
 			lost = append(lost, d.Name)
 		}
 	}

@@ -188,7 +188,7 @@ func (r *Reader) LoadBlob(ctx context.Context, typ format.BlobType, id format.ID
 		if err := c.span.err; errors.Is(err, storage.ErrUnavailable) && !errors.Is(err, storage.ErrUnreadable) {
 			return nil, err
 		}
-		if data, err := r.key.openBlob(c.entry(), c.span.ciphertext(c.location)); err == nil {
+		if data, err := r.key.openBlob(c.entry(), c.span.ciphertext(c.location)); err == nil { //nolint:gosec // the nonce comes from the storage
 			return data, nil
 		}
 	}

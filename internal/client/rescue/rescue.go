@@ -118,7 +118,10 @@ func (r *Rescue) Plan(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	p.checkOffer(offer)
-	return p, p.checkSecrets(ctx)
+	if err := p.checkSecrets(ctx); err != nil {
+		return nil, err
+	}
+	return p, nil
 }
 
 func (p *Plan) requireBackups() error {

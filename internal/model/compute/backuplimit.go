@@ -1,7 +1,10 @@
 package compute
 
 // MinBackupLimit and MaxBackupLimit are the range of data.maxSize in bytes.
-const MinBackupLimit, MaxBackupLimit = 1 << 20, 1 << 50
+const (
+	MinBackupLimit = 1 << 20
+	MaxBackupLimit = 1 << 50
+)
 
 // BackupLimitFor returns a value for data.maxSize with room for some bytes and their history. It is twice their
 // number, rounded up to whole GiB.

@@ -65,7 +65,7 @@ func TestRecoverInACluster(t *testing.T) {
 	refusal := k.Fails(t, "", command...)
 	require.Regexp(t, "(?s)nothing was changed: the namespace apps .*the controller may not read the Secret login", refusal)
 	require.Equal(t, v1alpha1.ReasonOtherExecutor, k.Run(t, "get", "arepo/default", "-o", "jsonpath={"+reasonOf(v1alpha1.ConditionExecutor)+"}"))
-	for _, line := range regexp.MustCompile(`(?m)^  kubectl .*`).FindAllString(refusal, -1) {
+	for _, line := range regexp.MustCompile(`(?m)^ {2}kubectl .*`).FindAllString(refusal, -1) {
 		plane.Shell(t, line)
 	}
 
