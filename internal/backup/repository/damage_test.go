@@ -287,3 +287,15 @@ func TestShortFileIsRepairedOrReported(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckRereadsTheFilesThatTheRepositoryKnows(t *testing.T) {
+	t.Parallel()
+	for _, dir := range []string{indexDir, snapshotsDir} {
+		f := newFixture(t)
+		f.backup(files{"a": "text"})
+		r := f.open()
+		require.NoError(t, r.Check(t.Context()))
+		f.corrupt(f.names(dir)[0], 0)
+		require.ErrorIs(t, r.Check(t.Context()), ErrDamaged, dir)
+	}
+}

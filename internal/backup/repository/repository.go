@@ -30,7 +30,7 @@ type Options struct {
 	Clock clock.PassiveClock
 	// KeyCost is scrypt's parameter N for a new repository. The default is DefaultKeyCost.
 	KeyCost int
-	// Cache is optional, and saves repeated downloads. Check and Prune stop using it. Omit it for Verify and ReadBack.
+	// Cache is optional, and saves repeated downloads. Omit it for Check, Prune, Verify and ReadBack, which must read the storage.
 	Cache *Cache
 }
 

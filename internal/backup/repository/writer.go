@@ -11,7 +11,7 @@ import (
 const (
 	// maxBlobs limits the memory of the index, which requires about 130 bytes for each blob.
 	maxBlobs = 5_000_000
-	// maxUnindexedPacks limits the packs that a crash loses. Each index file costs a later operation one round trip.
+	// maxUnindexedPacks limits the written packs that a crash loses. Each index file costs a later operation one request.
 	maxUnindexedPacks = 64
 )
 
@@ -60,10 +60,9 @@ func (r *Repository) begin(ctx context.Context, mode lockMode, maxSize int64) (*
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reads = readCache{}
-	if mode != backupLock && r.cache != nil {
+	if mode != backupLock {
 		// Maintenance must see the stored files, which can have been damaged since they were cached.
-		r.index, r.snapshots, r.cache = newIndex(), nil, nil
-		r.listed.Clear()
+		r.index, r.snapshots = newIndex(), nil
 	}
 	if err = r.survey(ctx); err == nil && l.overrode {
 		err = w.mergeIndex(ctx, sortedIDs(r.index.files), nil)
@@ -182,7 +181,7 @@ func (w *Writer) add(ctx context.Context, h handle, data []byte) error {
 	if err := w.awaitUploads(ctx, min(2*w.indexed, maxUploads)); err != nil {
 		return err
 	}
-	// The interval doubles up to its limit, so a crash loses at most half of the written packs.
+	// The interval doubles up to its limit, so a crash loses at most half of the written packs, and the running uploads.
 	if len(w.unindexed.packs) >= min(w.indexed, maxUnindexedPacks) {
 		return w.indexPacks(ctx)
 	}
