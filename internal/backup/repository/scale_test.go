@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	clocktesting "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
@@ -141,4 +143,35 @@ func TestPruningNeedsLittleFreeSpace(t *testing.T) {
 	require.Less(t, f.size(), int64(len(kept)*packSize/4+100000))
 	require.Len(t, f.names(indexDir), 1)
 	requireFiles(t, f.open(), s, kept)
+}
+
+// slowUplink is storage that takes two minutes of its clock for each pack.
+type slowUplink struct {
+	discardPacks
+	clock *clocktesting.FakePassiveClock
+}
+
+func (s slowUplink) Save(ctx context.Context, name string, data []byte) error {
+	if strings.HasPrefix(name, dataDir) {
+		s.clock.SetTime(s.clock.Now().Add(2 * time.Minute))
+	}
+	return s.discardPacks.Save(ctx, name, data)
+}
+
+// Six uploads that shared this link would all exceed the timeout of a request.
+func TestSlowLinkUploadsOnePackAtATime(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	r, err := Init(t.Context(), slowUplink{discardPacks{f.memory}, f.clock}, []string{password}, f.options())
+	require.NoError(t, err)
+	w, err := r.Begin(t.Context(), 0)
+	require.NoError(t, err)
+	for n := range 31 {
+		require.NoError(t, w.lock.verify(t.Context()))
+		_, err := fillPack(t.Context(), w, n)
+		require.NoError(t, err)
+		require.Equal(t, n+1, w.indexed+len(w.unindexed.packs))
+	}
+	require.Len(t, f.names(indexDir), 5)
+	require.NoError(t, w.Close(t.Context()))
 }

@@ -3,12 +3,17 @@ package repository
 import (
 	"context"
 	"slices"
+	"time"
 )
 
 // maxUploads limits the packs that a Writer sends while it fills the next one. More would only share a slow uplink.
 const maxUploads = 6
 
-// An upload is a pack on its way to the storage. Its error is valid once done is closed.
+// slowUpload is the duration from which a Writer sends one pack at a time. Uploads that shared such a link could all
+// exceed the storage's timeout for a request.
+const slowUpload = time.Minute
+
+// An upload is a pack on its way to the storage. Its duration and its error are valid once done is closed.
 type upload struct {
 	pack *pack
 	data []byte
@@ -16,6 +21,7 @@ type upload struct {
 	paid   int64
 	cancel context.CancelFunc
 	done   chan struct{}
+	took   time.Duration
 	err    error
 }
 
@@ -29,7 +35,7 @@ func (u *upload) ended() bool {
 }
 
 // startUpload empties a buffer. The upload outlives ctx, because the call that fills a pack does not wait for it. If the
-// budget is used up, startUpload waits.
+// budget is used up or the link is slow, startUpload waits.
 func (w *Writer) startUpload(ctx context.Context, b *packBuffer) error {
 	if len(b.entries) == 0 {
 		return nil
@@ -47,9 +53,11 @@ func (w *Writer) startUpload(ctx context.Context, b *packBuffer) error {
 	*b, w.uploads = packBuffer{}, append(w.uploads, u)
 	go func() {
 		defer close(u.done)
+		began := w.repo.clock.Now()
 		u.err = w.repo.backend.Save(background, fileName(dataDir, u.pack.id), u.data)
+		u.took = w.repo.clock.Since(began)
 	}()
-	if cost := int64(cap(u.data) + len(u.data)); budget.TryAcquire(cost) { // S3 sends a copy.
+	if cost := int64(cap(u.data) + len(u.data)); !w.slow && budget.TryAcquire(cost) { // S3 sends a copy.
 		u.paid = cost
 		return nil
 	}
@@ -88,6 +96,7 @@ func (w *Writer) finishOldestUpload() error {
 	if w.uploads = slices.Delete(w.uploads, 0, 1); u.err != nil {
 		return u.err
 	}
+	w.slow = u.took >= slowUpload
 	w.unindexed.addPack(u.pack)
 	for _, e := range u.pack.entries {
 		delete(w.buffered, e.handle)

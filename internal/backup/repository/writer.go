@@ -26,6 +26,8 @@ type Writer struct {
 	// uploads has the oldest upload first, and buffered contains the blobs of both the buffers and the uploads.
 	uploads  []*upload
 	buffered map[handle]bufferedBlob
+	// slow is true if the last upload has taken at least slowUpload.
+	slow bool
 	// unindexed contains the written packs that no index file lists yet, and indexed counts the other written packs.
 	unindexed *index
 	indexed   int
