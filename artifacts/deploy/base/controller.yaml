@@ -52,7 +52,7 @@ spec:
           timeoutSeconds: 5
         resources:
           limits:
-            memory: 512Mi
+            memory: 3Gi
           requests:
             cpu: 50m
             memory: 64Mi

@@ -124,11 +124,12 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 	}
 }
 
-// The gateway is enabled. The chart must raise the controller's default memory limit, and must keep a
+// The gateway is enabled. The chart must raise the controller's earlier default memory limit, and must keep a
 // limit that the user has changed or removed.
 func TestGatewayRaisesTheDefaultMemoryLimit(t *testing.T) {
 	for want, resources := range map[string]any{
 		"limits: memory: 3Gi requests:":       Values{},
+		"resources: limits: memory: 3Gi":      Values{"limits": Values{"memory": "512Mi"}},
 		"limits: memory: 4Gi requests:":       Values{"limits": Values{"memory": "4Gi"}},
 		"resources: requests: cpu: 50m":       Values{"limits": nil},
 		"timeoutSeconds: 5 securityContext: ": nil,

@@ -8,4 +8,3 @@ patches:
   patch: |
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: "--gateway-listen=:7480"}
     - {op: add, path: /spec/template/spec/containers/0/ports/-, value: {containerPort: 7480, name: gateway, protocol: TCP}}
-    - {op: add, path: /spec/template/spec/containers/0/resources/limits/memory, value: 3Gi}

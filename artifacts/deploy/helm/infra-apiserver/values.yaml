@@ -38,10 +38,10 @@ controller:
   enabled: true
   # Number of controller replicas. One is the leader and the others are on standby.
   replicas: 2
-  # Resource requests and limits of the controller. With the gateway, a memory limit of 512Mi becomes 3Gi.
+  # Resource requests and limits of the controller. The memory limit leaves room for the gateway, or for backups of millions of files.
   resources:
     limits:
-      memory: 512Mi
+      memory: 3Gi
     requests:
       cpu: 50m
       memory: 64Mi

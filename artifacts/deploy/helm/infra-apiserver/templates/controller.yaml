@@ -120,7 +120,7 @@ spec:
           periodSeconds: 10
           timeoutSeconds: 5
 {{- with deepCopy (.Values.controller.resources | default dict) }}
-{{- /* With the default limits, requests can hold about 1.5Gi, and the garbage collector lets the heap grow to twice that. */}}
+{{- /* helm upgrade --reuse-values keeps the earlier default of 512Mi, but the gateway's requests can hold about 1.5Gi. */}}
 {{- if and $gateway.enabled (eq (toString (.limits | default dict).memory) "512Mi") }}
 {{- $_ := set .limits "memory" "3Gi" }}
 {{- end }}
