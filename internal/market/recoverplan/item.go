@@ -71,6 +71,11 @@ func (s State) Recovered() bool { return s == InPlace || s == Adopted || s.NewGu
 // LeftOut reports whether the user presumably does not want the contract back.
 func (s State) LeftOut() bool { return s == Deleted || s == Finished || s == OtherAccount }
 
+// lacksBackup reports whether another run can recover the contract, once it can use the right backup and Secret.
+func (s State) lacksBackup() bool {
+	return s == Unusable || s == Locked || s == NoSecret || s == OtherStorage
+}
+
 // Item is the part of a plan for one contract.
 type Item struct {
 	Ref

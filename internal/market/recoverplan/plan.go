@@ -87,10 +87,11 @@ func New(f *Facts, o Options) (*Plan, error) {
 			return nil, fmt.Errorf("neither the storage nor the account has anything of %q: see kubectl infra backups", name)
 		}
 	}
+	unopened := slices.ContainsFunc(p.Items, func(item Item) bool { return item.State.lacksBackup() && item.Guest.Key == "" })
 	for _, r := range f.History {
 		switch {
 		case len(o.Names) > 0 || !f.orphan(r) || slices.ContainsFunc(matched, func(m recovery.Rental) bool { return m.Key == r.Key }):
-		case f.gone(r):
+		case f.gone(r) && !unopened:
 			p.Lost = append(p.Lost, r)
 		default:
 			p.Orphans = append(p.Orphans, r)
@@ -136,6 +137,9 @@ func (p *Plan) endGuests(f *Facts, o *Options) {
 	ended := slices.Clone(p.Lost)
 	for i := range p.Items {
 		item := &p.Items[i]
+		if item.State.lacksBackup() {
+			continue // Its orphan is the only sign that the recovery is incomplete.
+		}
 		for _, r := range item.rentals {
 			if f.gone(r) || item.State == Replaced && r.Key == item.Guest.Key {
 				ended = append(ended, r)

@@ -62,7 +62,9 @@ func TestStates(t *testing.T) {
 		"deleted, named":   {deleted, named, Revived, "TakeOver CreateInfra Request"},
 		"award is gone":    {func(f *Facts) { f.History = nil }, Options{}, Deleted, ""},
 		"another account":  {func(f *Facts) { f.History, f.DID = nil, bob }, Options{}, OtherAccount, ""},
-		"lacks its Secret": {func(f *Facts) { own(f); f.LacksSecret = map[Ref]bool{{"blog", "web"}: true} }, Options{}, NoSecret, "TakeOver Release ReportLost"},
+		"lacks its Secret": {func(f *Facts) { own(f); f.LacksSecret = map[Ref]bool{{"blog", "web"}: true} }, Options{}, NoSecret, "TakeOver"},
+		"damaged":          {func(f *Facts) { own(f); f.Backups[0].Failure = "a pack is missing" }, Options{}, Unusable, "TakeOver"},
+		"locked":           {func(f *Facts) { own(f); f.Backups[0] = Backup{Ref: f.Backups[0].Ref, Locked: true} }, Options{}, Locked, "TakeOver"},
 		"in a move": {func(f *Facts) {
 			f.History = append(f.History, f.History[0])
 			f.History[0].Released, f.History[1].Key = true, "successor"
