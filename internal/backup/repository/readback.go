@@ -3,8 +3,10 @@ package repository
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -31,6 +33,27 @@ func (r *Repository) ReadBack(ctx context.Context, tree format.ID) error {
 // Verify is like ReadBack, but reads only about limit bytes of the files' contents. For the rest, it checks that the
 // packs exist and have the right size.
 func (r *Repository) Verify(ctx context.Context, tree format.ID, limit int64) error {
+	return r.sample(ctx, tree, limit, func(*pack) bool { return true })
+}
+
+// MarkDamage checks the packs that Verify reads. Unlike Verify, it continues after a corrupt one. It marks each of them, so
+// that the next backup saves their blobs again, and leaves it to Check to report them.
+func (r *Repository) MarkDamage(ctx context.Context, tree format.ID, limit int64) error {
+	packs := map[*pack]bool{}
+	err := r.sample(ctx, tree, limit, func(p *pack) bool {
+		packs[p] = true
+		return false
+	})
+	if err != nil && !errors.Is(err, ErrDamaged) {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.checkPacks(ctx, slices.Collect(maps.Keys(packs)))
+}
+
+// sample reads all trees, the chunks without a usable copy, and those of the first limit bytes whose pack read accepts.
+func (r *Repository) sample(ctx context.Context, tree format.ID, limit int64, read func(*pack) bool) error {
 	r.mu.Lock()
 	err := r.survey(ctx)
 	r.mu.Unlock()
@@ -45,7 +68,7 @@ func (r *Repository) Verify(ctx context.Context, tree format.ID, limit int64) er
 			return !ok
 		}
 		limit -= int64(max(l.entry().plaintextSize(), maxGap)) // A tiny chunk can cost a request of its own.
-		return true
+		return read(l.pack)
 	}
 	return r.readBlobs(ctx, tree, wanted, func(format.BlobType, []byte) error { return nil })
 }

@@ -24,6 +24,8 @@ import (
 const (
 	// searchTimeout limits the search for an intact backup, which only adds advice to a failure.
 	searchTimeout = time.Minute
+	// quickSample replaces recovery.VerifiedBytes for a plugin up to 786b0219, which waits only 20 seconds.
+	quickSample = 32 << 20
 	// activeArchive is the revision of a Compose project that its guest has started last.
 	activeArchive = project.Root + "/.state/active/" + project.KeyArchive
 )
@@ -86,7 +88,7 @@ func describeRepository(ctx context.Context, backend storage.Backend, passwords 
 	}
 	chosen, err := chooseForQuery(snapshots, manifest, q)
 	if err == nil && q.Verify {
-		err = verify(ctx, repo, *chosen.snapshot, snapshots)
+		err = verify(ctx, repo, *chosen.snapshot, snapshots, q)
 	}
 	if err == nil && q.Inspect != nil && q.Inspect.Write {
 		err = storage.CheckWritable(ctx, backend)
@@ -153,14 +155,18 @@ func reportOf(c choice) *recovery.BackupReport {
 }
 
 // verify checks the backup that a new guest receives. For a damaged one, it names the newest intact backup.
-func verify(ctx context.Context, repo *repository.Repository, chosen repository.Snapshot, all repository.Snapshots) error {
+func verify(ctx context.Context, repo *repository.Repository, chosen repository.Snapshot, all repository.Snapshots, q recovery.BackupRequest) error {
+	limit := int64(recovery.VerifiedBytes)
+	if q.Inspect == nil {
+		limit = quickSample
+	}
 	check := func(ctx context.Context, s repository.Snapshot) error {
 		if !s.Secret.IsZero() {
 			if _, err := repo.Secret(ctx, s.Secret); err != nil {
 				return err
 			}
 		}
-		return repo.Verify(ctx, s.Tree, recovery.VerifiedBytes)
+		return repo.Verify(ctx, s.Tree, limit)
 	}
 	err := check(ctx, chosen)
 	if err == nil {

@@ -6,10 +6,13 @@ import (
 	"errors"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -23,7 +26,7 @@ func (p *pass) scheduleMaintenance(err error) {
 	m := p.memory
 	m.noSpace = errors.Is(err, storage.ErrNoSpace)
 	m.full = m.full || m.noSpace
-	newDamage := err == nil && m.damage == "" && p.repo.NeedsCheck()
+	newDamage := err == nil && (m.damage == "" && p.repo.NeedsCheck() || m.unmarked && p.task == taskScheduledBackup)
 	if m.noSpace || newDamage {
 		m.maintenanceOwed, m.maintainedAt = true, time.Time{}
 	}
@@ -41,6 +44,48 @@ func (p *pass) shareDamage(err error) {
 			p.Enqueue(k)
 		}
 	}
+}
+
+// shareFinding tells the guest that owns a repository about the damage that a query has found.
+func (r *Reconciler) shareFinding(q *recovery.PendingQuery, damage error) {
+	for _, c := range r.API.Sharing(q.Workspace, v1alpha1.BackupRepository(q.Name, q.Contract)) {
+		if compute.Ended(c) || !compute.OwnsData(c) || ptr.Deref(c.Spec.Backup.SecretRef, v1alpha1.SecretReference{}).Name != q.Secret.Name {
+			continue
+		}
+		k := Key{Workspace: q.Workspace, Name: c.Name}
+		if r.findings.Store(k, damage); r.Enqueue != nil {
+			r.Enqueue(k)
+		}
+	}
+}
+
+// reportFinding shows the damage that a query has found. A rehearsal must not change the storage, so the repair waits for
+// the next backup.
+func (p *pass) reportFinding() {
+	if damage, found := p.findings.LoadAndDelete(p.key); found {
+		p.memory.damage, p.memory.unmarked = explain(p.c, damage.(error), "").message, true
+	}
+	if p.memory.unmarked && compute.Condition(p.c, v1alpha1.ConditionBackedUp, metav1.ConditionTrue) != nil {
+		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonRepositoryDamaged, p.memory.damage)
+	}
+}
+
+// markFinding repeats the reads of a query, which could not mark the corrupt packs.
+func (p *pass) markFinding(ctx context.Context) error {
+	m := p.memory
+	if !m.unmarked || len(p.snapshots) == 0 {
+		return nil
+	}
+	chosen, _ := chooseSnapshot(p.snapshots, p.c.Spec.Data) // Without a choice, no query has verified anything.
+	s := ptr.Deref(chosen.snapshot, p.snapshots[0])
+	if !s.Secret.IsZero() {
+		_, _ = p.repo.Secret(ctx, s.Secret) // The read marks a corrupt pack.
+	}
+	if err := p.repo.MarkDamage(ctx, s.Tree, recovery.VerifiedBytes); err != nil {
+		return err
+	}
+	m.unmarked, m.repairOwed, m.maintenanceOwed = false, true, true
+	return nil
 }
 
 // maintain rereads a part of the repository and prunes it. Only damage is reported in the status. The
@@ -70,7 +115,7 @@ func (p *pass) maintain(ctx context.Context) error {
 		klog.FromContext(ctx).Info("Failed to check or prune backups", "err", err)
 	default:
 		// If backups are failing, the repository may need the prune that a hold or a move has prevented.
-		m.maintenanceOwed, m.damage = !pruned && m.failures > 0, ""
+		m.maintenanceOwed, m.damage, m.unmarked = !pruned && m.failures > 0, "", false
 	}
 	return nil
 }
@@ -84,6 +129,9 @@ func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
 	firstDidNotFit := p.memory.full && len(p.data().Backups) == 0
 	if !p.owns() && !firstDidNotFit {
 		return false, nil
+	}
+	if err := p.markFinding(ctx); err != nil {
+		return false, err
 	}
 	damage := p.repo.Check(ctx)
 	if damage != nil && !errors.Is(damage, repository.ErrDamaged) || p.c.Spec.Backup.Paused || len(p.others()) > 0 {

@@ -8,7 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -148,4 +150,39 @@ func TestDamageOutlastsARestartDuringAnOutage(t *testing.T) {
 	w.restart()
 	w.settle()
 	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
+}
+
+// The corrupt pack keeps its size, so only a read shows the damage.
+func TestDamageThatARehearsalFindsIsReportedAndRepaired(t *testing.T) {
+	for name, backUp := range map[string]func(*world){
+		"manual":    func(w *world) { w.change("a", annotate(v1alpha1.AnnotationBackup, "now")) },
+		"scheduled": func(w *world) { w.wait(time.Hour) },
+		"restart":   func(w *world) { w.restart(); w.settle() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.serve("a", noise(1, 20<<10))
+			for name, content := range w.files.Files() {
+				if strings.Contains(name, "/data/") && len(content) > 10<<10 {
+					content[100]++
+					require.NoError(t, w.files.Save(t.Context(), name, content))
+				}
+			}
+			q := &recovery.PendingQuery{}
+			q.Name, q.Contract, q.Verify = "shop", "db", true
+			before := w.files.Files()
+			_, err := w.r.answerQuery(t.Context(), q)
+			require.ErrorIs(t, err, repository.ErrDamaged)
+			w.settle()
+			w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
+			require.Equal(t, before, w.files.Files())
+
+			backUp(w)
+			_, err = w.r.answerQuery(t.Context(), q)
+			require.NoError(t, err)
+			w.wait(time.Hour)
+			w.wait(time.Hour)
+			w.want("a", backedUp, v1alpha1.ReasonBackedUp)
+		})
+	}
 }

@@ -62,11 +62,14 @@ func (c *Controller) answerQueries(ctx context.Context) {
 	}, queryPause)
 }
 
-// answerQuery is like Answer, but also tests the controller's permission for a guest's Secret.
-func (e *Environment) answerQuery(ctx context.Context, q *recovery.PendingQuery) (recovery.BackupAnswer, error) {
-	answer, err := Answer(ctx, e.Storage, q.Workspace, q.BackupRequest)
-	if answer.Report != nil && q.Inspect.GuestSecret.Name != "" && e.Secrets != nil {
-		_, refusal := e.Secrets.Secret(ctx, q.Workspace, q.Inspect.GuestSecret)
+// answerQuery is like Answer, but also tests the controller's permission for a guest's Secret, and passes damage on.
+func (r *Reconciler) answerQuery(ctx context.Context, q *recovery.PendingQuery) (recovery.BackupAnswer, error) {
+	answer, err := Answer(ctx, r.Storage, q.Workspace, q.BackupRequest)
+	if q.Verify && q.From == "" && errors.Is(err, repository.ErrDamaged) {
+		r.shareFinding(q, err)
+	}
+	if answer.Report != nil && q.Inspect.GuestSecret.Name != "" && r.Secrets != nil {
+		_, refusal := r.Secrets.Secret(ctx, q.Workspace, q.Inspect.GuestSecret)
 		answer.Report.SecretForbidden = apierrors.IsForbidden(refusal)
 	}
 	return answer, err

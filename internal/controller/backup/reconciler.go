@@ -26,6 +26,7 @@ type Reconciler struct {
 	downloads repository.Cache
 	memories  sync.Map // Key → *memory, which only the key's reconcile uses
 	suspected sync.Map // Key → true, until the contract has learned that its repository is damaged
+	findings  sync.Map // Key → error, until the contract has learned of the damage that a query has found
 	outdated  sync.Map // Key → time.Time, until the contract has learned that its newest backup is outdated
 }
 
@@ -67,6 +68,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	if framework.IsGone(err) || err == nil && !compute.DeclaresData(stored) && stored.Status.Data == nil {
 		r.memories.Delete(k)
 		r.suspected.Delete(k)
+		r.findings.Delete(k)
 		r.outdated.Delete(k)
 		return time.Time{}, nil
 	}
@@ -78,6 +80,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	defer p.logout()
 
 	p.refuseRequests()
+	p.reportFinding()
 	var wait time.Duration
 	if p.task, wait = decide(p.c, p.memory, r.Clock.Now()); p.task != taskNone && wait == 0 {
 		err = p.run(work)
@@ -108,7 +111,7 @@ func (r *Reconciler) recall(k Key, c *v1alpha1.ComputeContract) *memory {
 	if m == nil || m.inputs.uid != c.UID {
 		m = &memory{}
 		if known := compute.DataFailure(c.Status.Conditions, v1alpha1.ConditionBackedUp); known != nil && known.Reason == v1alpha1.ReasonRepositoryDamaged {
-			m.damage, m.maintenanceOwed, m.repairOwed = known.Message, true, true
+			m.damage, m.maintenanceOwed, m.repairOwed, m.unmarked = known.Message, true, true, true
 		}
 		r.memories.Store(k, m)
 	}

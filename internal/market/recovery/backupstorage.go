@@ -27,7 +27,7 @@ const (
 	// MaxAnsweredBackups limits the backups in an answer.
 	MaxAnsweredBackups = 2000
 	// VerifiedBytes limits how much of the files' contents a query reads. The restore verifies the rest.
-	VerifiedBytes = 32 << 20
+	VerifiedBytes = 128 << 20
 )
 
 // These URL parameters of SubresourceBackupStorage let a query outlast one request. An earlier server ignores them.
