@@ -24,6 +24,9 @@ type Build struct {
 	Image   string `json:"image,omitempty"`
 	Service string `json:"service,omitempty"`
 
+	// Bases lists the images that the Dockerfile pulls. It follows from the inputs.
+	Bases []string `json:"bases,omitempty"`
+
 	Dockerfile []byte `json:"dockerfile"`
 	// Context is the key of the main context. Contexts has the keys of further ones by their names.
 	Context  string            `json:"context"`

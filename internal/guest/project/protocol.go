@@ -2,10 +2,14 @@ package project
 
 import (
 	"slices"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
-// Version is the version of the protocol. It increases whenever a plugin requires more of the runner.
-const Version = 2
+// Version is the version of the protocol. It increases whenever a plugin requires more of the runner. An update without
+// Watch also works with OldestVersion.
+const Version, OldestVersion = 3, 2
 
 // SessionCommand is the shell command that starts a session. Each line of its input is a Request, and each line
 // of its output is an Answer. The first Answer has only the runner's version, which is 0 if there is no runner.
@@ -16,16 +20,20 @@ type Operation string
 
 // An update is Stage, Expect, a write of the Secret, and Await.
 const (
-	// Check succeeds if the guest has the Secret that SecretID names, and that revision works.
+	// Check succeeds if the guest has the Secret that SecretID names, and that revision works. It always returns a Report.
+	// With the Kind Deploy, a success also ends the warning about a rollback.
 	Check Operation = "Check"
 	// Preview returns the Plan for Secret as far as it is known without a pull. It changes nothing.
 	Preview Operation = "Preview"
 	// Stage validates Secret, pulls its images, and returns the Plan. It changes nothing that runs.
 	Stage Operation = "Stage"
-	// Expect records Backup, and asks for a new attempt as soon as the guest has the Secret that SecretID names.
+	// Expect records Kind, Backup, Watch and Routes, and asks for a new attempt as soon as the guest has the Secret that SecretID names.
 	Expect Operation = "Expect"
 	// Await returns the outcome of that attempt. Without Expect, any attempt for SecretID counts.
 	Await Operation = "Await"
+	// Watch is like Await, but then watches the revision as Expect has recorded. It fails only when no migration runs, and
+	// then returns the Archive and the Backup from before the update, if there are any.
+	Watch Operation = "Watch"
 	// Previous returns the Archive for a rollback, and the Backup from before the update that it undoes.
 	Previous Operation = "Previous"
 )
@@ -46,6 +54,27 @@ const (
 	BuildImages Operation = "BuildImages"
 )
 
+// Kind says why a revision is deployed. It is empty in the requests of plugins up to 786b0219.
+type Kind string
+
+// These are the kinds.
+const (
+	// Deploy starts all services, and runs all migrations.
+	Deploy Kind = "Deploy"
+	// Pull changes only images. It starts no stopped service, and runs only the migrations that get a new container.
+	Pull Kind = "Pull"
+	// Rollback is a Deploy of an earlier revision that the user has asked for.
+	Rollback Kind = "Rollback"
+	// Revert is an automatic rollback. It starts no stopped service, and runs no migration.
+	Revert Kind = "Revert"
+)
+
+// Route is a name that leads to a port of the guest.
+type Route struct {
+	Host string `json:"host"`
+	Port int    `json:"port"`
+}
+
 // MaxDataSize limits the Size of a request.
 const MaxDataSize = 1 << 20
 
@@ -56,6 +85,15 @@ type Request struct {
 	Secret    Secret    `json:"secret,omitzero"`
 	SecretID  SecretID  `json:"secretID,omitzero"`
 	Backup    string    `json:"backup,omitempty"`
+
+	Kind Kind `json:"kind,omitempty"`
+	// Retry makes a Pull also use the images that were rolled back.
+	Retry bool `json:"retry,omitempty"`
+	// Unattended makes Stage refuse a plan that leaves data behind.
+	Unattended bool `json:"unattended,omitempty"`
+	// Watch is how long the revision must work after its migrations, or 0.
+	Watch  time.Duration `json:"watch,omitempty"`
+	Routes []Route       `json:"routes,omitempty"`
 
 	Images  []string `json:"images,omitempty"`
 	Context string   `json:"context,omitempty"`
@@ -99,13 +137,14 @@ const (
 type Result struct {
 	Outcome Outcome `json:"outcome"`
 	// Message explains any outcome other than Succeeded. Like a Log, it can contain the project's variables.
-	Message  string   `json:"message,omitempty"`
-	Warnings []string `json:"warnings,omitempty"`
-	Plan     *Plan    `json:"plan,omitempty"`
-	Archive  []byte   `json:"archive,omitempty"`
-	Backup   string   `json:"backup,omitempty"`
-	Images   []string `json:"images,omitempty"`
-	Indexes  []int    `json:"indexes,omitempty"`
+	Message  string                `json:"message,omitempty"`
+	Warnings []string              `json:"warnings,omitempty"`
+	Plan     *Plan                 `json:"plan,omitempty"`
+	Archive  []byte                `json:"archive,omitempty"`
+	Backup   string                `json:"backup,omitempty"`
+	Images   []string              `json:"images,omitempty"`
+	Indexes  []int                 `json:"indexes,omitempty"`
+	Report   *projectreport.Report `json:"report,omitempty"`
 	// CanRollBack is true if Expect has found another revision that has worked, or Unbuilt has found any.
 	CanRollBack bool `json:"canRollBack,omitempty"`
 }
@@ -113,6 +152,10 @@ type Result struct {
 // Plan describes what an update changes. It contains no value of a variable.
 type Plan struct {
 	Changes []Change `json:"changes,omitempty"`
+	// Details describes what the changes imply, such as deleted files and new base images.
+	Details []string `json:"details,omitempty"`
+	// Skipped names the services that keep their images, because the newer ones were rolled back.
+	Skipped []string `json:"skipped,omitempty"`
 	// LeftBehind describes the data that no service uses after the update, and how to keep using it.
 	LeftBehind []string `json:"leftBehind,omitempty"`
 	Warnings   []string `json:"warnings,omitempty"`

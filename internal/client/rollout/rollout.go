@@ -1,0 +1,208 @@
+// Package rollout is the sequence that updates a Compose project in its guest, and rolls it back if it fails.
+//
+// A rollout can end at any step. The guest records an update with the project's data before the Secret changes, so the
+// next rollout finds an unfinished watch or rollback there, and completes it.
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+)
+
+// rollbackBackupTimeout limits how long a manual rollback waits for its backup. An automatic one takes none.
+const rollbackBackupTimeout = 20 * time.Second
+
+// Project is what a rollout reads and changes.
+type Project interface {
+	// Ask sends a request to the runner. It returns an error only if there is no result.
+	Ask(ctx context.Context, q project.Request) (*project.Result, error)
+	// Build has the guest build the images that it lacks.
+	Build(ctx context.Context) error
+	// Review shows the plan. An error cancels the update.
+	Review(ctx context.Context, plan *project.Plan) error
+	BackUp(ctx context.Context) (id string, _ error)
+	// Confirm fails if the guest can no longer be updated in place, or if someone else has changed the Secret.
+	Confirm(ctx context.Context) error
+	// Write replaces the Secret, unless it has changed since Confirm.
+	Write(ctx context.Context, secret project.Secret) error
+	Warn(message string)
+}
+
+// Options are the user's instructions.
+type Options struct {
+	Kind project.Kind
+	// Pull is true if the revision asks for new pins, also if it has other changes. Retry includes those that were rolled back.
+	Pull, Retry bool
+	// Watch is how long the new revision must work. If it is 0, nothing is rolled back.
+	Watch time.Duration
+	// Unattended leaves a project alone that does not work.
+	Unattended, SkipBackup bool
+}
+
+// Rollout is one run of the sequence.
+type Rollout struct {
+	Options
+	Project Project
+	// Deployed is the present Secret, which Run keeps up to date.
+	Deployed, Wanted project.Secret
+	Routes           []project.Route
+
+	// State is the result of Run, or the step that has failed.
+	State State
+	// Applied is true if Run has waited for a revision. CanRollBack is true if an earlier revision has worked.
+	Applied, CanRollBack bool
+	// Backup is the ID of the backup from before the update, or "".
+	Backup string
+
+	facts
+	resumed bool
+	plan    *project.Plan
+	// failure is the last result that was no success.
+	failure *project.Result
+}
+
+// Run returns nil if the result is Unchanged or Updated. For any other result, it returns a [*RunnerError] with the cause.
+func (r *Rollout) Run(ctx context.Context) error {
+	steps := map[State]func(context.Context) error{
+		Observing: r.observe, Resuming: r.resume, Staging: r.stage, BackingUp: r.backUp, Switching: r.update,
+		Starting: r.start, Reverting: r.revert, Restarting: r.watch,
+	}
+	r.facts = facts{kind: r.Kind, unattended: r.Unattended}
+	for r.State = first(r.Kind, r.Deployed.ID() == r.Wanted.ID()); steps[r.State] != nil; r.State = next(r.State, r.facts) {
+		if err := steps[r.State](ctx); err != nil {
+			return err
+		}
+	}
+	if r.State == Unchanged || r.State == Updated {
+		return nil
+	}
+	return ErrorOf(r.failure)
+}
+
+// require sends a request that must succeed.
+func (r *Rollout) require(ctx context.Context, q project.Request) (*project.Result, error) {
+	result, err := r.Project.Ask(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return result, ErrorOf(result)
+}
+
+func (r *Rollout) observe(ctx context.Context) error {
+	result, err := r.Project.Ask(ctx, project.Request{Operation: project.Check, SecretID: r.Deployed.ID(), Kind: r.Kind})
+	if err != nil {
+		return err
+	}
+	report := cmp.Or(result.Report, &projectreport.Report{}) // An earlier runner has none.
+	r.works, r.recorded, r.Backup, r.failure = result.Outcome == project.Succeeded, report.Update, report.Backup, result
+	if r.resumed { // A guest must not keep the rollout in a loop.
+		r.recorded = ""
+	}
+	if r.works || r.recorded == projectreport.RollingBack {
+		r.failure = &project.Result{Outcome: project.Failed, Message: report.Failure.String()}
+	}
+	for i := 0; r.Kind != project.Pull && i < len(result.Warnings); i++ { // A pull shows the warnings of its plan.
+		r.Project.Warn(result.Warnings[i])
+	}
+	return nil
+}
+
+func (r *Rollout) resume(ctx context.Context) error {
+	r.Project.Warn("an earlier run has not finished watching its update, so this run does that first")
+	r.resumed = true
+	err := r.watch(ctx)
+	if _, answered := errors.AsType[*RunnerError](err); answered && r.Kind != project.Pull {
+		r.works = true // The user's deploy must be able to start a stopped service, which prevents a verdict.
+		return nil
+	}
+	return err
+}
+
+func (r *Rollout) stage(ctx context.Context) error {
+	r.Applied = false
+	if err := r.Project.Build(ctx); err != nil {
+		return err
+	}
+	result, err := r.require(ctx, project.Request{Operation: project.Stage, Secret: r.Wanted, Kind: r.Kind, Pull: r.Pull, Retry: r.Retry, Unattended: r.Unattended})
+	if err != nil {
+		return err
+	}
+	if r.plan = result.Plan; r.plan == nil {
+		return errors.New("the guest has returned no plan")
+	}
+	if r.newImages = r.plan.ChangesImage(); len(r.plan.Skipped) > 0 {
+		r.Project.Warn("the newer images of " + projectreport.Names(r.plan.Skipped...) + " were rolled back, so they are skipped until their tags move again; " +
+			"to try them again, deploy with --pull --retry")
+	}
+	return nil
+}
+
+func (r *Rollout) backUp(ctx context.Context) (err error) {
+	r.Backup = ""
+	if err := r.Project.Review(ctx, r.plan); err != nil || r.SkipBackup {
+		return err
+	}
+	if r.Kind != project.Rollback {
+		if r.Backup, err = r.Project.BackUp(ctx); err != nil {
+			return fmt.Errorf("%w; to deploy without a backup, add --skip-backup", err)
+		}
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, rollbackBackupTimeout)
+	defer cancel()
+	if r.Backup, err = r.Project.BackUp(limited); err != nil {
+		r.Project.Warn("the rollback continues without a new backup, because " + err.Error())
+	}
+	return ctx.Err()
+}
+
+func (r *Rollout) update(ctx context.Context) error { return r.switchTo(ctx, r.Wanted, r.Kind) }
+
+func (r *Rollout) revert(ctx context.Context) error {
+	r.Project.Warn("the update has failed, so the project returns to the revision that ran before")
+	return r.switchTo(ctx, project.Secret{Archive: r.failure.Archive, Credentials: r.Deployed.Credentials}, project.Revert)
+}
+
+func (r *Rollout) switchTo(ctx context.Context, secret project.Secret, kind project.Kind) error {
+	if err := r.Project.Confirm(ctx); err != nil {
+		return err
+	}
+	result, err := r.require(ctx, project.Request{Operation: project.Expect, SecretID: secret.ID(), Kind: kind, Backup: r.Backup, Watch: r.Watch, Routes: r.Routes})
+	if err != nil {
+		return err
+	}
+	if err := r.Project.Write(ctx, secret); err != nil {
+		return err
+	}
+	r.Deployed, r.CanRollBack = secret, result.CanRollBack
+	return nil
+}
+
+func (r *Rollout) start(ctx context.Context) error {
+	if r.Watch > 0 {
+		return r.watch(ctx)
+	}
+	return r.await(ctx, project.Await)
+}
+
+func (r *Rollout) watch(ctx context.Context) error { return r.await(ctx, project.Watch) }
+
+// await returns an error if the result says nothing about the revision.
+func (r *Rollout) await(ctx context.Context, operation project.Operation) error {
+	r.Applied = true
+	result, err := r.Project.Ask(ctx, project.Request{Operation: operation, SecretID: r.Deployed.ID()})
+	if err != nil {
+		return err
+	}
+	if r.works = result.Outcome == project.Succeeded; result.Outcome != project.Failed {
+		return ErrorOf(result)
+	}
+	r.failure, r.canRevert, r.Backup = result, len(result.Archive) > 0, result.Backup
+	return nil
+}

@@ -1,0 +1,106 @@
+package rollout
+
+import (
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+)
+
+// State is a step of an update, or its result.
+type State string
+
+// These are the steps, in their usual order. Nothing changes before Switching.
+const (
+	// Observing checks the deployed revision. Resuming finishes the watch that an earlier run has begun for it.
+	Observing State = "Observing"
+	Resuming  State = "Resuming"
+	// Staging builds and pulls the images. BackingUp has the plan reviewed, and takes a backup.
+	Staging   State = "Staging"
+	BackingUp State = "BackingUp"
+	// Switching records the update in the guest, and then writes the Secret.
+	Switching State = "Switching"
+	// Starting waits for the new revision, and watches it if the user has asked for that.
+	Starting State = "Starting"
+	// Reverting and Restarting repeat those two steps for the revision that ran before.
+	Reverting  State = "Reverting"
+	Restarting State = "Restarting"
+)
+
+// These are the results.
+const (
+	Unchanged State = "Unchanged"
+	Updated   State = "Updated"
+	// Unhealthy means that a pull has changed nothing, and that the project does not work.
+	Unhealthy State = "Unhealthy"
+	// Failed means that the new revision does not work, and stays.
+	Failed         State = "Failed"
+	RolledBack     State = "RolledBack"
+	RollbackFailed State = "RollbackFailed"
+)
+
+// facts is what the steps have found so far.
+type facts struct {
+	kind       project.Kind
+	unattended bool
+	// works says whether the revision has worked at the last check, start or watch.
+	works bool
+	// recorded is the state of the update that has deployed the present Secret.
+	recorded  projectreport.UpdateState
+	newImages bool
+	// canRevert is true if a failed watch has returned the revision that ran before.
+	canRevert bool
+}
+
+// first returns the first step. An edit replaces the deployed revision, so the state of that revision does not matter.
+func first(kind project.Kind, sameSecret bool) State {
+	if sameSecret || kind == project.Pull {
+		return Observing
+	}
+	return Staging
+}
+
+// next returns the state that follows a completed step. It does no I/O.
+func next(done State, f facts) State {
+	switch done {
+	case Observing:
+		return afterObserving(f)
+	case Staging:
+		if f.kind == project.Pull && !f.newImages {
+			return either(f.works, Unchanged, Unhealthy)
+		}
+		return BackingUp
+	case BackingUp:
+		return Switching
+	case Switching:
+		return Starting
+	case Resuming:
+		return either(f.works, Observing, either(f.canRevert, Reverting, Failed))
+	case Starting:
+		return either(f.works, Updated, either(f.canRevert, Reverting, Failed))
+	case Reverting:
+		return Restarting
+	case Restarting:
+		return either(f.works, RolledBack, RollbackFailed)
+	}
+	return done
+}
+
+func afterObserving(f facts) State {
+	switch {
+	case f.recorded == projectreport.Watching:
+		return Resuming
+	case f.recorded == projectreport.RollingBack:
+		return Restarting
+	case f.unattended && (!f.works || f.recorded == projectreport.RollbackFailed):
+		return Unhealthy
+	case f.works && f.kind != project.Pull:
+		return Unchanged
+	}
+	return Staging
+}
+
+func either(condition bool, yes, no State) State {
+	if condition {
+		return yes
+	}
+	return no
+}
