@@ -1,7 +1,9 @@
 package client
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +13,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
@@ -34,14 +38,32 @@ func (c *Client) ExitCode(ctx context.Context, args []string) (int, error) {
 	for i, arg := range args {
 		words[i] = printable.ShellQuote(arg)
 	}
-	command := fmt.Sprintf("test -e %s && exit %d; exec %s >/dev/null 2>&1", guest.FreezeRecord, pausedExitCode, strings.Join(words, " "))
+	return c.exitCode(ctx, "exec "+strings.Join(words, " ")+" >/dev/null 2>&1", io.Discard)
+}
+
+// CheckProject is like ExitCode for the check of a Compose project. The report is nil if the runner is of an earlier release.
+func (c *Client) CheckProject(ctx context.Context) (code int, report *projectreport.Report, err error) {
+	var output bytes.Buffer
+	if code, err = c.exitCode(ctx, "export "+projectreport.Variable+"=1; exec "+project.Program+" check 2>/dev/null", &output); err != nil {
+		return 0, nil, err
+	}
+	text := bytes.TrimSpace(output.Bytes())
+	if json.Unmarshal(text[bytes.LastIndexByte(text, '\n')+1:], &report) != nil {
+		report = nil
+	}
+	return code, report, nil
+}
+
+// exitCode can still write to output after it has returned an error.
+func (c *Client) exitCode(ctx context.Context, command string, output io.Writer) (int, error) {
+	command = fmt.Sprintf("test -e %s && exit %d; %s", guest.FreezeRecord, pausedExitCode, command)
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	var err error
 	done := make(chan struct{})
 	c.calls.Go(func() {
 		defer close(done)
-		err = c.runKillable(ctx, abort, command)
+		err = c.runKillable(ctx, abort, command, output)
 	})
 	select {
 	case <-done:
@@ -67,7 +89,7 @@ func (c *Client) ExitCode(ctx context.Context, args []string) (int, error) {
 	}
 }
 
-func (c *Client) runKillable(ctx context.Context, abort context.CancelCauseFunc, command string) error {
+func (c *Client) runKillable(ctx context.Context, abort context.CancelCauseFunc, command string, output io.Writer) error {
 	session, err := c.ssh.NewSession()
 	if err != nil {
 		return err
@@ -77,7 +99,7 @@ func (c *Client) runKillable(ctx context.Context, abort context.CancelCauseFunc,
 		return ctx.Err()
 	}
 	refuse := func(cause error) { abort(fmt.Errorf("%w: %w", ErrRefused, cause)) }
-	session.Stdout, session.Stderr = &capped{io.Discard, maxShellOutput, refuse}, &capped{io.Discard, maxShellOutput, refuse}
+	session.Stdout, session.Stderr = &capped{output, maxShellOutput, refuse}, &capped{io.Discard, maxShellOutput, refuse}
 	if err := session.Start(command); err != nil {
 		return err
 	}

@@ -2,8 +2,10 @@ package command
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -13,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/runner"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 const composeUsage = `infra-compose runs the Compose project that kubectl infra deploy has put into the guest's Secret.
@@ -44,13 +47,17 @@ func runProject(s streams, args []string) (int, error) {
 	r, padded := runner.New(), slices.Concat(args, []string{"", ""})
 	switch name, argument := padded[0], padded[1]; name {
 	case "check":
-		warnings, err := r.Check(ctx, argument)
+		report, warnings, err := r.Check(ctx, argument)
+		if os.Getenv(projectreport.Variable) != "" {
+			fmt.Fprintln(s.out) // The shell's startup files may have printed half a line.
+			return 0, errors.Join(err, json.NewEncoder(s.out).Encode(report))
+		}
 		for _, warning := range warnings {
 			fmt.Fprintln(s.out, "Warning:", warning)
 		}
 		return 0, err
 	case "compose":
-		return 0, execCompose(r, args[1:])
+		return 0, execCompose(r, args[1:], s.err)
 	case "install":
 		return 0, r.Install(ctx, os.Getenv(guest.SecretsVariable), s.err)
 	case "serve":
@@ -90,8 +97,8 @@ func runProject(s streams, args []string) (int, error) {
 	return 0, errUsage
 }
 
-func execCompose(r *runner.Runner, args []string) error {
-	args, environment, err := r.ComposeCommand(args)
+func execCompose(r *runner.Runner, args []string, messages io.Writer) error {
+	args, environment, err := r.ComposeCommand(args, messages)
 	if err != nil {
 		return err
 	}

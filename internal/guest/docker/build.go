@@ -20,21 +20,35 @@ const buildx = "/usr/libexec/docker/cli-plugins/docker-buildx"
 
 // Build runs docker buildx build with further environment variables. It first installs that program if it is missing.
 func (*Client) Build(ctx context.Context, output io.Writer, environment []string, args ...string) error {
-	if _, err := os.Stat(buildx); err != nil {
-		fmt.Fprintln(output, "Installing docker-buildx")
-		var log bytes.Buffer
-		// An interrupted dpkg would need a repair.
-		install := command(context.WithoutCancel(ctx), &log, "sh", "-ec", "apt-get update; "+
-			"DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends --no-upgrade -o DPkg::Lock::Timeout=300 docker-buildx")
-		if err := install.Run(); err != nil {
-			fmt.Fprint(output, log.String())
-			return fmt.Errorf("docker-buildx cannot be installed (%w)", err)
-		}
+	if err := install(ctx, output, buildx, "docker-buildx"); err != nil {
+		return err
 	}
 	cmd := command(ctx, output, buildx, append([]string{"build", "--progress=plain"}, args...)...)
 	cmd.Env, cmd.WaitDelay = append(cmd.Env, environment...), time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd.Run()
+}
+
+// InstallGit installs the program with which the daemon adds a repository to an image.
+func (*Client) InstallGit(ctx context.Context, output io.Writer) error {
+	return install(ctx, output, "/usr/bin/git", "git")
+}
+
+// install installs a Debian package unless its program exists.
+func install(ctx context.Context, output io.Writer, program, name string) error {
+	if _, err := os.Stat(program); err == nil {
+		return nil
+	}
+	fmt.Fprintln(output, "Installing", name)
+	var log bytes.Buffer
+	// An interrupted dpkg would need a repair.
+	apt := command(context.WithoutCancel(ctx), &log, "sh", "-ec", "apt-get update; "+
+		"DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends --no-upgrade -o DPkg::Lock::Timeout=300 "+name)
+	if err := apt.Run(); err != nil {
+		fmt.Fprint(output, log.String())
+		return fmt.Errorf("%s cannot be installed (%w)", name, err)
+	}
+	return nil
 }
 
 // Tag gives an image a name.

@@ -104,8 +104,14 @@ type Image struct {
 type Event struct {
 	Action   string
 	TimeNano int64
-	Actor    struct{ Attributes map[string]string }
+	Actor    struct {
+		ID         string
+		Attributes map[string]string
+	}
 }
+
+// EventDie follows every exit, and has the attribute exitCode. If someone has stopped the container, EventStop also does.
+const EventDie, EventStop = "die", "stop"
 
 // Auth is the credential for a pull.
 type Auth struct {

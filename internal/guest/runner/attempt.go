@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strings"
@@ -24,6 +25,20 @@ const (
 // The delay before a failed attempt is retried doubles within these limits.
 const minRetryDelay, maxRetryDelay = 5 * time.Second, time.Hour
 
+// trigger is the reason for an attempt.
+type trigger string
+
+const (
+	// byChange is a new Secret for which nobody waits, or an outage.
+	byChange trigger = ""
+	byTimer  trigger = "Timer"
+	// byDeploy is a user's request for another revision, and byRepeat is one for the active revision.
+	byDeploy trigger = "Deploy"
+	byRepeat trigger = "Repeat"
+)
+
+func (a *attempt) requested() bool { return a.Trigger == byDeploy || a.Trigger == byRepeat }
+
 // attempt is the status of the service. It is the zero value after a boot.
 type attempt struct {
 	Serial int
@@ -35,9 +50,9 @@ type attempt struct {
 	Session    string
 	DockerDown bool
 
-	// Deploy is true if a user has asked for the attempt, and Retry if a timer has. Repeat is true if the user has
-	// deployed the active revision again. AfterOutage is true if Docker or the project has been down before.
-	Deploy, Retry, Repeat, AfterOutage bool
+	Trigger trigger
+	// AfterOutage is true if Docker or the project has been down before.
+	AfterOutage bool
 	// Refusal says why the Secret's revision cannot be staged. The attempt then starts the active revision.
 	Refusal string
 	// Substitution is a warning that the attempt starts the last good revision, because the Secret's is not built.
@@ -46,6 +61,8 @@ type attempt struct {
 	Revision string
 	// CreatedAt is when the switch has ended, and ProgressAt is when a container was last started.
 	CreatedAt, ProgressAt time.Time
+	// UpdatedAt is when the last attempt has ended that was requested, or that a new Secret has caused.
+	UpdatedAt time.Time
 	// Started has the IDs of the containers that were started, and Shown the waits that were logged.
 	Started, Shown []string
 	Warnings       []string
@@ -69,11 +86,14 @@ type request struct {
 func nextAttempt(last *attempt, secret project.SecretID, session string, requests []request, now time.Time) *attempt {
 	next := &attempt{Serial: last.Serial + 1, Phase: phaseStaging, Secret: secret, Session: session}
 	if secret == last.Secret {
-		next.Requests = slices.Clone(last.Requests)
+		next.Requests, next.UpdatedAt = slices.Clone(last.Requests), last.UpdatedAt
 	}
 	for _, r := range requests {
 		if r.Secret == secret && !slices.Contains(next.Requests, r.ID) {
-			next.Requests, next.Deploy, next.Repeat = append(next.Requests, r.ID), true, next.Repeat || r.Repeat
+			next.Requests, next.Trigger = append(next.Requests, r.ID), cmp.Or(next.Trigger, byDeploy)
+			if r.Repeat {
+				next.Trigger = byRepeat
+			}
 		}
 	}
 	outage := session != last.Session || last.Phase == phaseStopped
@@ -81,10 +101,10 @@ func nextAttempt(last *attempt, secret project.SecretID, session string, request
 	unfinished := last.Phase == phaseStaging || last.Phase == phaseSwitching
 	next.AfterOutage = outage || last.AfterOutage && (unfinished || last.Revision == "")
 	switch {
-	case next.Deploy || secret != last.Secret || outage:
+	case next.requested() || secret != last.Secret || outage:
 		return next
 	case last.Phase == phaseDone && last.Outcome != project.Succeeded && !now.Before(last.RetryAt):
-		next.Retry, next.Message, next.RetryDelay = true, last.Message, last.RetryDelay
+		next.Trigger, next.Message, next.RetryDelay = byTimer, last.Message, last.RetryDelay
 		return next
 	}
 	return nil

@@ -32,6 +32,8 @@ type buildRecord struct {
 	At time.Time
 	// Architecture is that of the guest. It is empty if an earlier release has built the image.
 	Architecture string
+	// Bases has the digest of each base image, as far as it is known.
+	Bases map[string]string
 }
 
 // errUnbuilt means that a revision has an image that only the plugin can have built, because it has the sources.
@@ -92,7 +94,7 @@ func (r *Runner) build(ctx context.Context, q *project.Request, log io.Writer) e
 	defer unlock()
 	_, total := r.space()
 	defer r.docker.PruneBuildCache(context.WithoutCancel(ctx), total/cacheShare) //nolint:errcheck // the next build tries again
-	ids := map[string]string{}
+	ids, bases := map[string]string{}, map[string]map[string]string{}
 	for i := range q.Builds {
 		b := &q.Builds[i]
 		fmt.Fprintln(log, "Building the image of", b.Service)
@@ -103,12 +105,13 @@ func (r *Runner) build(ctx context.Context, q *project.Request, log io.Writer) e
 		if err != nil {
 			return fmt.Errorf("the image of the service %s cannot be built: %w", b.Service, err)
 		}
+		bases[b.Image] = r.resolveBases(ctx, b, q)
 	}
 	for _, image := range slices.Sorted(maps.Keys(ids)) {
 		if err := r.guarded(ctx, func(ctx context.Context) error { return r.saveImage(ctx, ids[image], q.Room) }); err != nil {
 			return fmt.Errorf("a built image cannot be saved: %w", err)
 		}
-		if err := r.writeJSON(r.buildFile(image), buildRecord{ids[image], r.now(), runtime.GOARCH}); err != nil {
+		if err := r.writeJSON(r.buildFile(image), buildRecord{ids[image], r.now(), runtime.GOARCH, bases[image]}); err != nil {
 			return err
 		}
 	}
@@ -151,10 +154,15 @@ func (r *Runner) buildOne(ctx context.Context, b *project.Build, q *project.Requ
 			}
 		}
 	}
+	if addsRepository(b.Dockerfile) {
+		if err := r.docker.InstallGit(ctx, log); err != nil {
+			return "", err
+		}
+	}
 	// The builder recognizes a context that it has read before only if its own state lasts.
 	environment := []string{"DOCKER_CONFIG=" + dir, "BUILDX_CONFIG=" + r.local("buildx"), "BUILDX_GIT_INFO=false"}
 	if err := r.docker.Build(ctx, log, environment, append(args, fmt.Sprint("--pull=", pull), r.contextDir(b.Context))...); err != nil {
-		return "", fmt.Errorf("the build has failed (%w)", err)
+		return "", fmt.Errorf("the build has failed (%w)%s", err, syntaxAdvice(b.Dockerfile))
 	}
 	image, err := r.docker.Image(ctx, b.Image)
 	if err != nil {

@@ -43,7 +43,7 @@ func (g *guestModel) runningImage() string {
 func TestBuiltImagesAreData(t *testing.T) {
 	g := newGuest(t)
 	for _, inputs := range []string{"a", "b", "c"} {
-		g.pass(120)
+		g.now = g.now.Add(stableAfter)
 		g.deployBuilt(inputs)
 	}
 	require.Empty(t, g.builtImage(project.BuiltRepository+":a"), "no rollback can use it")
@@ -193,4 +193,29 @@ func TestUploadStaysInItsDirectory(t *testing.T) {
 	}
 	require.NoFileExists(t, outside+"/file")
 	require.NoFileExists(t, g.contextDir(testContext)+"/../file")
+}
+
+func TestPlanNamesAMovedBaseAndAVolumeThatHidesTheBuild(t *testing.T) {
+	g, volume := newGuest(t), project.AnonymousVolume("web", "/app/node_modules")
+	deploy := func(inputs string) *project.Plan {
+		b := project.Build{Image: project.BuiltRepository + ":" + inputs, Bases: []string{"app:1"}}
+		require.NoError(t, g.build(t.Context(), &project.Request{Builds: []project.Build{b}, Room: 1 << 20}, io.Discard))
+		return g.deploy(spec{file: fmt.Sprintf("{services: {web: {image: %q, volumes: [{type: volume, source: modules, target: /app/node_modules}]}}, "+
+			"volumes: {modules: {name: %s}}}", b.Image, volume)}, project.Succeeded)
+	}
+	require.Empty(t, deploy("a").Warnings)
+	plan := deploy("b")
+	require.Empty(t, plan.Details)
+	require.Regexp(t, "/app/node_modules.*docker volume rm "+volume, plan.Warnings)
+	g.push("app:1")
+	require.Regexp(t, "web .* the tag app:1 has moved", deploy("c").Details)
+}
+
+func TestBuildExplainsWhatDebiansBuilderLacks(t *testing.T) {
+	g := newGuest(t)
+	require.ErrorContains(t, g.buildApp("fail\ncopy --parents a/*/b /", 0), "# syntax=")
+	require.NotContains(t, g.buildApp("fail\nCOPY .git /", 0).Error(), "# syntax=")
+	require.Empty(t, g.history)
+	require.NoError(t, g.buildApp("ADD --link \\\r\n https://example.com/app.git#v1 /src", 1<<20))
+	require.Equal(t, []string{"install git"}, g.history)
 }

@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -53,7 +54,11 @@ func (r *Runner) cleanUp(ctx context.Context) error {
 		return err
 	}
 	pins = append(pins, recent...)
-	if err := r.removeImages(ctx, pins); err != nil {
+	local := slices.Clone(pins)
+	for _, rejected := range r.pulls().Rejected { // Each pull would download them again.
+		local = slices.AppendSeq(local, maps.Values(rejected))
+	}
+	if err := r.removeImages(ctx, local); err != nil {
 		return err
 	}
 	return r.removeSavedImages(pins)
@@ -72,7 +77,7 @@ func (r *Runner) forgetExpired() {
 
 // forgetRevisions returns the pins of the revisions that remain.
 func (r *Runner) forgetRevisions() (pins []string, _ error) {
-	wanted := []string{r.revisionOf(active), r.revisionOf(good), r.revisionOf(previous)}
+	wanted := []string{r.revisionOf(active), r.revisionOf(good), r.revisionOf(previous), r.revisionOf(stable), r.updateOf(active).Target}
 	if secret, err := r.readSecret(); err == nil {
 		wanted = append(wanted, secret.ID().Revision)
 	}

@@ -41,12 +41,31 @@ func describe(old, v *revision, f facts) (*project.Plan, error) {
 			plan.Warnings = append(plan.Warnings, v.dataWarning(u))
 		}
 	}
+	plan.Warnings = append(plan.Warnings, hiddenBuilds(old, v)...)
 	for _, place := range abandoned(old, v) {
 		if f.hasData[place.name()] {
 			plan.LeftBehind = append(plan.LeftBehind, place.String())
 		}
 	}
 	return plan, nil
+}
+
+// hiddenBuilds warns of the anonymous volumes that keep the files of an earlier build, as one for node_modules does.
+func hiddenBuilds(old, v *revision) (warnings []string) {
+	for _, s := range v.services {
+		before := old.service(s.name)
+		if before == nil || !project.IsBuilt(s.image) || old.pins[before.image] == v.pins[s.image] {
+			continue
+		}
+		for _, m := range v.declaredMounts(s) {
+			if m.volume == project.AnonymousVolume(s.name, m.target) && slices.Contains(before.mounts, m) {
+				warnings = append(warnings, fmt.Sprintf("the service %s keeps its volume at %s, which hides the files that the new image has there. "+
+					"If it has no data, run `kubectl infra compose %[3]s rm -sf %[1]s` and `kubectl infra exec %[3]s -- docker volume rm %[4]s`, and deploy again. "+
+					"If it has data, you can ignore this warning.", s.name, m.target, v.name, m.volume))
+			}
+		}
+	}
+	return warnings
 }
 
 func changes(old, v *revision, f facts) (list []project.Change) {

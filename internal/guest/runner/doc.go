@@ -8,15 +8,16 @@
 //
 // Only a deploy builds, because only the plugin has the sources. It does so before it stages, and the images become data.
 //
-// The decisions are functions without I/O: [nextAttempt], [planSwitch], [planStart] and [describe]. Every phase
+// The decisions are functions without I/O: [nextAttempt], [planSwitch], [planStart], [judgeUpdate] and [describe]. Every phase
 // can be repeated, so a runner that has crashed continues with the phase in its status.
 //
 // The state below project.Root is part of the backups. The script that ran projects before this package also
 // understands it, because a new guest runs that script if the Secret still has it:
 //
-//	.state/REVISION/       the contents of an archive, with its pins, lock.yaml, backup and migrations.json
+//	.state/REVISION/       the contents of an archive, with its pins, lock.yaml, backup, migrations.json and update.json
 //	.state/active          a link to the revision that was started last
 //	.state/good, previous  links to the last two revisions that have worked
+//	.state/stable          a link to the last revision that has worked for some time
 //	.state/mounts/KEY      the record of an upload
 //	.state/runner/         saved images, the results of builds, and the last answers of the registries
 package runner

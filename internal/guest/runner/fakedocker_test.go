@@ -3,6 +3,7 @@ package runner
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -34,13 +36,15 @@ type fakeContainer struct {
 	docker.Container
 	service        *service
 	revision, hash string
+	// program replaces the service's command, unless it is empty.
+	program string
 	// stopped is true after a stop through the API.
 	stopped bool
 }
 
 func (c *fakeContainer) command() string {
 	command, _ := c.service.attributes["command"].(string)
-	return command
+	return cmp.Or(c.program, command)
 }
 
 // call runs an operation, unless the runner has crashed or Docker is down.
@@ -89,6 +93,7 @@ func (d *fakeDocker) Start(_ context.Context, id string) error {
 			return errors.New("executable file not found")
 		}
 		d.g.noteStart(c)
+		c.RestartCount = 0
 		d.run(c)
 		return nil
 	})
@@ -106,10 +111,16 @@ func (d *fakeDocker) end(c *fakeContainer) {
 	if !c.Idle() {
 		d.g.noteStop(c)
 		c.State.Status, c.State.ExitCode, c.State.FinishedAt = docker.Exited, 0, d.g.now
-		e := docker.Event{Action: "stop", TimeNano: d.g.now.UnixNano()}
-		e.Actor.Attributes = c.Config.Labels
-		d.g.stops = append(d.g.stops, e)
+		d.emit(c, docker.EventDie)
+		d.emit(c, docker.EventStop)
 	}
+}
+
+func (d *fakeDocker) emit(c *fakeContainer, action string) {
+	e := docker.Event{Action: action, TimeNano: d.g.now.UnixNano()}
+	e.Actor.ID, e.Actor.Attributes = c.ID, maps.Clone(c.Config.Labels)
+	e.Actor.Attributes["exitCode"] = strconv.Itoa(c.State.ExitCode)
+	d.g.stops = append(d.g.stops, e)
 }
 
 func (d *fakeDocker) Stop(_ context.Context, id string) error {
@@ -166,8 +177,11 @@ func (d *fakeDocker) RemoveNetwork(_ context.Context, name string) error {
 	})
 }
 
-// Compose knows only create. Like the real one, it leaves existing volumes and networks alone.
-func (d *fakeDocker) Compose(_ context.Context, _ io.Writer, args ...string) error {
+// Compose knows only create and logs. Like the real one, it leaves existing volumes and networks alone.
+func (d *fakeDocker) Compose(_ context.Context, output io.Writer, args ...string) error {
+	if slices.Contains(args, "logs") {
+		fmt.Fprintln(output, "cannot log in with", modelPassword)
+	}
 	return d.call(slices.Contains(args, "create"), func() error {
 		if !slices.Contains(args, "create") {
 			return nil
@@ -235,7 +249,7 @@ func (d *fakeDocker) converge(v *revision, s *service, locked lockedService, for
 		d.containers, replaced = slices.Delete(d.containers, i, i+1), true
 	}
 	d.serial++
-	c := &fakeContainer{service: s, revision: v.id, hash: hash}
+	c := &fakeContainer{service: s, revision: v.id, hash: hash, program: d.g.programs[s.name+" "+v.pins[s.image]]}
 	c.ID, c.State.Status, c.HostConfig.RestartPolicy.Name = fmt.Sprint(d.serial), docker.Created, s.Restart
 	c.Config.Image, c.Config.Labels = locked.Image, map[string]string{docker.LabelProject: v.name, docker.LabelService: s.name}
 	c.Name, c.NetworkSettings.Networks = "/"+s.ContainerName, map[string]struct{}{"default": {}}
@@ -292,9 +306,9 @@ func (d *fakeDocker) Pull(ctx context.Context, name, _ string, auth docker.Auth)
 	return digest, err
 }
 
-// Build follows the Dockerfile's only word. Every build has a new result.
+// Build follows the Dockerfile's first line. Every build has a new result.
 func (d *fakeDocker) Build(ctx context.Context, _ io.Writer, _ []string, args ...string) error {
-	switch text(d.g.run("build", "Dockerfile")) {
+	switch word, _, _ := strings.Cut(text(d.g.run("build", "Dockerfile")), "\n"); word {
 	case "fail":
 		return errors.New("exit status 1")
 	case "fill":
@@ -312,6 +326,11 @@ func (d *fakeDocker) Build(ctx context.Context, _ io.Writer, _ []string, args ..
 		d.images[id] = docker.Image{ID: id, RepoTags: []string{tag}}
 		return nil
 	})
+}
+
+func (d *fakeDocker) InstallGit(context.Context, io.Writer) error {
+	d.g.history = append(d.g.history, "install git")
+	return nil
 }
 
 func (*fakeDocker) BuildProcesses() []string { return nil }

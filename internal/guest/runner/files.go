@@ -21,6 +21,7 @@ const (
 	active   = "active"
 	good     = "good"
 	previous = "previous"
+	stable   = "stable"
 )
 
 // files reads and writes the runner's state. Each write is atomic and durable.
@@ -176,12 +177,16 @@ func (f files) serviceRuns() bool {
 	return unlock == nil && err == nil
 }
 
-// pause is the interval at which a command looks for the service's progress.
-func pause(ctx context.Context) error {
+// pollInterval is the interval at which a command looks for the service's progress.
+const pollInterval = 25 * time.Millisecond
+
+func pause(ctx context.Context) error { return sleep(ctx, pollInterval) }
+
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-time.After(25 * time.Millisecond):
+	case <-time.After(d):
 		return nil
 	}
 }

@@ -1,12 +1,14 @@
 package runner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 // severity says how far a service is from working.
@@ -26,13 +28,26 @@ const crashMemory = 15 * time.Second
 
 // finding is the state of one service.
 type finding struct {
-	service string
+	projectreport.Finding
 	severity
-	// reason continues the sentence "the service NAME".
-	reason string
 }
 
-func (f finding) String() string { return "the service " + f.service + " " + f.reason }
+func found(service string, level severity, cause projectreport.Cause, number int) finding {
+	return finding{projectreport.Finding{Service: service, Cause: cause, Number: number}, level}
+}
+
+// reported puts the services last that have not started, because they usually wait for one of the others.
+func reported(problems []finding) projectreport.Findings {
+	var causes, waiting projectreport.Findings
+	for _, f := range problems {
+		if f.Cause == projectreport.NotStarted {
+			waiting = append(waiting, f.Finding)
+		} else {
+			causes = append(causes, f.Finding)
+		}
+	}
+	return append(causes, waiting...)
+}
 
 // world is what the decisions about running containers depend on.
 type world struct {
@@ -41,64 +56,65 @@ type world struct {
 	migrations migrations
 	// stopped lists the services that the user has stopped.
 	stopped []string
+	crashes crashes
+	update  update
 	now     time.Time
 }
 
 // judge returns the worst finding about a service.
-func (w *world) judge(s *service) finding {
+func (w *world) judge(s *service) (worst finding) {
 	containers, m := containersOf(s, w.containers), w.migrations[s.name]
-	const again = ", and only a deploy runs it again"
 	switch {
 	case m.State == migrationSucceeded:
-		return finding{service: s.name}
+		return finding{}
 	case slices.Contains(w.stopped, s.name):
-		return finding{s.name, failed, "has stopped on request; a deploy starts it again"}
+		return found(s.name, failed, projectreport.Stopped, 0)
 	case m.State == migrationFailed:
-		return finding{s.name, failed, fmt.Sprintf("has exited with code %d%s", m.ExitCode, again)}
+		return found(s.name, failed, projectreport.MigrationFailed, m.ExitCode)
 	case m.State == migrationInterrupted:
-		return finding{s.name, failed, "was interrupted" + again}
+		return found(s.name, failed, projectreport.MigrationInterrupted, 0)
 	case len(containers) < s.replicas:
-		return finding{s.name, failed, fmt.Sprintf("has %d of %d containers", len(containers), s.replicas)}
-	}
-	if len(containersOf(s, detached(w.revision, w.containers))) > 0 {
-		return finding{s.name, failed, "has lost its network, because the service " + strings.TrimPrefix(s.NetworkMode, "service:") + " has restarted"}
-	}
-	worst := finding{service: s.name}
-	if m.State == migrationStarted {
-		worst = finding{s.name, starting, "is still running"}
+		return found(s.name, failed, projectreport.ContainerMissing, s.replicas-len(containers))
+	case len(containersOf(s, detached(w.revision, w.containers))) > 0:
+		return finding{projectreport.Finding{Cause: projectreport.NetworkLost, Service: s.name, Other: strings.TrimPrefix(s.NetworkMode, "service:")}, failed}
+	case m.State == migrationStarted:
+		worst = found(s.name, starting, projectreport.MigrationRuns, 0)
 	}
 	for i := range containers {
-		if level, reason := judgeContainer(s, &containers[i], w.now); level > worst.severity {
-			worst.severity, worst.reason = level, reason
+		c := &containers[i]
+		if level, cause := w.judgeContainer(s, c); level > worst.severity {
+			worst = found(s.name, level, cause, cmp.Or(c.State.ExitCode, w.crashes[c.ID].ExitCode))
 		}
 	}
 	return worst
 }
 
-func judgeContainer(s *service, c *docker.Container, now time.Time) (severity, string) {
+func (w *world) judgeContainer(s *service, c *docker.Container) (severity, projectreport.Cause) {
 	const manyRestarts = 5
-	restarted := c.RestartCount > 0 && now.Sub(c.State.StartedAt) < crashMemory
+	restarted := c.RestartCount > 0 && w.now.Sub(c.State.StartedAt) < crashMemory
 	switch status, health := c.State.Status, c.State.Health.Status; {
 	case status == docker.Exited && c.State.ExitCode != 0:
-		return failed, fmt.Sprintf("has exited with code %d", c.State.ExitCode)
+		return failed, projectreport.Exited
 	case status == docker.Exited && !s.oneShot:
-		return failed, `has stopped; if it is a one-shot, give it restart: "no" and no ports`
+		return failed, projectreport.Finished
 	case status == docker.Exited:
 		return works, ""
 	case status == docker.Restarting:
-		return failing, fmt.Sprintf("keeps restarting, last with exit code %d", c.State.ExitCode)
+		return failing, projectreport.Restarting
 	case status == docker.Created:
-		return failing, "has not started"
+		return failing, projectreport.NotStarted
 	case status != docker.Running:
-		return failing, "is in the state " + string(status)
+		return failing, projectreport.NotRunning
 	case health == docker.Unhealthy:
-		return failing, "is unhealthy"
+		return failing, projectreport.Unhealthy
 	case restarted && c.RestartCount >= manyRestarts:
-		return failing, "keeps restarting"
+		return failing, projectreport.Restarting
+	case w.loops(c):
+		return failing, projectreport.CrashLoop
 	case health == docker.Starting:
-		return starting, "is not healthy yet"
+		return starting, projectreport.NotHealthyYet
 	case restarted:
-		return starting, "has just restarted"
+		return starting, projectreport.Restarted
 	}
 	return works, ""
 }
@@ -135,7 +151,8 @@ func (w *world) endless() (warnings []string) {
 	for _, s := range w.services {
 		if w.migrations[s.name].State == migrationEndless {
 			warnings = append(warnings, fmt.Sprintf(`the service %s has restart: "no", but still runs after a minute, so its result is unknown. `+
-				"The check fails if it fails. If it is a worker, give it restart: unless-stopped.", s.name))
+				"The check fails if it fails, and a restart or a move before its end runs it again. If it is a migration, let another service wait for it "+
+				"with service_completed_successfully. If it is a worker, give it restart: unless-stopped.", s.name))
 		}
 	}
 	return warnings

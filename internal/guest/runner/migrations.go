@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 // migrationsFile is in the directory of a revision, so a backup has the migrations that match its data.
@@ -115,4 +116,57 @@ func concludeMigration(containers []docker.Container) migration {
 
 func containersOf(s *service, all []docker.Container) []docker.Container {
 	return slices.DeleteFunc(slices.Clone(all), func(c docker.Container) bool { return c.OneOff() || c.Service() != s.name })
+}
+
+// migrates reports whether a migration runs. One that seems endless counts if it has ended in the revision before.
+func (w *world) migrates() bool {
+	for name, m := range w.migrations {
+		if m.State == migrationStarted || w.runs(name) && w.update.Earlier[name].State == migrationSucceeded {
+			return true
+		}
+	}
+	return false
+}
+
+// mayMigrate is like migrates, but gives the benefit of the doubt to every service that was not a worker before.
+func (w *world) mayMigrate() bool {
+	return slices.ContainsFunc(w.services, func(s *service) bool {
+		return s.migration && w.runs(s.name) && w.update.Earlier[s.name].State != migrationEndless
+	})
+}
+
+// migratedAt returns when the last migration has ended in this guest, or the zero time.
+func (w *world) migratedAt() (at time.Time) {
+	for i := range w.containers {
+		if c := &w.containers[i]; !c.OneOff() && w.migrations[c.Service()].concluded() {
+			at = latest(at, c.State.FinishedAt)
+		}
+	}
+	return at
+}
+
+// keptMigrations returns the records with which a revision begins. The migrations without a record then run.
+func keptMigrations(old, v *revision, now time.Time) (migrations, error) {
+	kept := migrations{}
+	switch v.lastUpdate().Kind {
+	case project.Revert: // The revision has worked, so all of its migrations have succeeded.
+		stored, err := migrationsOf(v)
+		for _, s := range v.services {
+			if s.migration && stored[s.name].State == migrationEndless {
+				kept[s.name] = migration{State: migrationEndless}
+			} else if s.migration {
+				kept[s.name] = migration{State: migrationSucceeded, Before: now}
+			}
+		}
+		return kept, err
+	case project.Pull:
+		stored, err := migrationsOf(old)
+		for _, change := range changes(old, v, facts{}) {
+			if m, ran := stored[change.Service]; ran && change.Action == project.Run {
+				kept[change.Service] = m
+			}
+		}
+		return kept, err
+	}
+	return kept, nil
 }

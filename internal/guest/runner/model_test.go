@@ -28,6 +28,9 @@ import (
 
 var errCrash = errors.New("the runner has crashed")
 
+// modelPassword is a variable of every project.
+const modelPassword = "the-password"
+
 // guestModel is a guest with a runner, real files, a fake Docker and a fake clock. It checks the rules that must hold
 // at every moment.
 type guestModel struct {
@@ -41,6 +44,8 @@ type guestModel struct {
 	tags         map[string]string
 	dropped      map[string]bool
 	registryDown bool
+	// programs has the command that a service runs with some image, by "SERVICE PIN".
+	programs map[string]string
 	// crashAfter is the number of steps before the runner crashes, or 0.
 	crashAfter int
 	crashed    bool
@@ -56,7 +61,7 @@ type guestModel struct {
 }
 
 func newGuest(t *testing.T) *guestModel {
-	g := &guestModel{t: t, now: time.Unix(1e9, 0), dropped: map[string]bool{}, runs: map[string]int{}, tags: map[string]string{}}
+	g := &guestModel{t: t, now: time.Unix(1e9, 0), dropped: map[string]bool{}, runs: map[string]int{}, tags: map[string]string{}, programs: map[string]string{}}
 	for _, tag := range []string{"app:1", "app:2", "app:3", "app:4", "db:1"} {
 		g.push(tag)
 	}
@@ -76,7 +81,7 @@ func memoryDir(t *testing.T) string {
 
 // replaceGuest starts a new guest with the data and the Secret of the last one.
 func (g *guestModel) replaceGuest() {
-	next := &Runner{files: files{root: memoryDir(g.t), beforeWrite: g.step}, resolve: g.resolve}
+	next := &Runner{files: files{root: memoryDir(g.t), beforeWrite: g.step}, resolve: g.resolve, sleep: sleep, probe: g.visit, journal: io.Discard}
 	next.fenced, next.now = func() bool { return false }, func() time.Time { return g.now }
 	next.space = func() (free, total int64) { return 5<<30 - g.filled.Load(), 10 << 30 }
 	next.takeOver = func(context.Context) error { return nil }
@@ -160,6 +165,10 @@ func (g *guestModel) tick() {
 		age := g.now.Sub(c.State.StartedAt)
 		if n, _ := fmt.Sscanf(c.command(), "exit %d %d", &code, &seconds); n == 2 && !c.Idle() && age >= time.Duration(seconds)*time.Second {
 			c.State.Status, c.State.ExitCode, c.State.FinishedAt = docker.Exited, code, g.now
+			if g.d.emit(c, docker.EventDie); c.service.Restart == "always" {
+				c.RestartCount++
+				g.d.run(c)
+			}
 		}
 		if c.State.Health.Status == docker.Starting && age >= 2*time.Second {
 			if c.State.Health.Status = docker.Healthy; c.command() == "sick" {
@@ -219,7 +228,7 @@ func (g *guestModel) beginDeploy(secret project.Secret) (*project.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := (&session{Runner: g.Runner}).expect(g.t.Context(), &project.Request{SecretID: secret.ID(), Backup: "backup"}); err != nil {
+	if _, err := (&session{Runner: g.Runner}).expect(g.t.Context(), &project.Request{SecretID: secret.ID(), Backup: "before-" + secret.ID().Revision}); err != nil {
 		return nil, err
 	}
 	clear(g.runs)
@@ -241,7 +250,19 @@ func (g *guestModel) check() ([]string, error) {
 	unlock, err := g.tryLock(serviceLock, unix.LOCK_EX)
 	require.NoError(g.t, err)
 	defer unlock()
-	return g.Check(g.t.Context(), "")
+	_, warnings, err := g.Check(g.t.Context(), "")
+	return warnings, err
+}
+
+// visit sends a request to the service web, which returns errors if its command is "500".
+func (g *guestModel) visit(context.Context, project.Route) answer {
+	switch c := g.container("web"); {
+	case c.Idle():
+		return closes
+	case c.command() == "500":
+		return listens
+	}
+	return serves
 }
 
 // restartDocker stops the daemon for a while. It then starts what its policies say, in no order.
@@ -317,7 +338,7 @@ func (p spec) secret() project.Secret {
 		panic(err)
 	}
 	file, _ := json.Marshal(model)
-	all := map[string]string{"compose.json": string(file), "name": "test", "pull": p.pull}
+	all := map[string]string{"compose.json": string(file), "name": "test", "pull": p.pull, "manifest.json": `{"values": ["` + modelPassword + `"]}`}
 	if len(p.files) > 0 {
 		all["mounts"], all["files/project/site/"] = fmt.Sprintln("key", project.Digest(fmt.Append(nil, p.files, p.owner)), "project/site"), ""
 	}
@@ -334,6 +355,9 @@ func (p spec) secret() project.Secret {
 		all["services"] += fmt.Sprintln(name, kind, 1, s["image"], repository, "")
 		if all["targets-"+name] = ""; strings.Contains(fmt.Sprint(s["volumes"]), "project/site") {
 			all["uploads-"+name] = "key\n"
+		}
+		if s["volumes_from"] != nil {
+			delete(all, "targets-"+name)
 		}
 	}
 	var archive bytes.Buffer

@@ -7,11 +7,15 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 const (
 	// patience is how long after the last start a service may be failing.
 	patience = time.Minute
+	// briefPatience applies instead if a rollback is ready, and the service has nothing to wait for. It leaves time for
+	// that rollback while the gateway holds the visitors' requests.
+	briefPatience = 10 * time.Second
 	// watchTime is how long a container without a health check must run before it counts as working.
 	watchTime = 5 * time.Second
 	// stopEventDelay is how long after a container's exit Docker can still report that someone has stopped it.
@@ -46,7 +50,7 @@ func planStart(w *world, a *attempt) (p startPlan) {
 		case len(due) > 0:
 			waiting = true
 		default:
-			if f := w.judge(s); f.severity != works && (a.Deploy || !slices.Contains(w.stopped, s.name)) {
+			if f := w.judge(s); f.severity != works && (w.update.startsAll(a) || !slices.Contains(w.stopped, s.name)) {
 				p.problems, worst = append(p.problems, f), max(worst, f.severity)
 			}
 		}
@@ -61,7 +65,7 @@ func planStart(w *world, a *attempt) (p startPlan) {
 	stillStarting := waiting && slices.ContainsFunc(p.problems, func(f finding) bool { return f.severity == starting })
 	switch {
 	case len(p.start) > 0 || stillStarting:
-	case worst == failed || worst == failing && w.now.Sub(a.ProgressAt) >= patience:
+	case worst == failed || worst == failing && w.now.Sub(w.startedAt(a)) >= w.patience(a):
 		p.outcome = project.Failed
 	case worst == works && waiting:
 		p.outcome, p.problems = project.Failed, w.withoutHealthCheck()
@@ -71,6 +75,17 @@ func planStart(w *world, a *attempt) (p startPlan) {
 	return p
 }
 
+// patience returns how long a service may be failing. It may restart until any other service answers that has just started.
+func (w *world) patience(a *attempt) time.Duration {
+	const severalRestarts = 3
+	restarts := func(c docker.Container) bool { return c.RestartCount >= severalRestarts && w.mayCrashAgain(&c) }
+	awaited := func(c docker.Container) bool { return !c.Idle() && slices.Contains(a.Started, c.ID) && !restarts(c) }
+	if w.update.State == projectreport.Watching && a.requested() && slices.ContainsFunc(w.containers, restarts) && !slices.ContainsFunc(w.containers, awaited) {
+		return briefPatience
+	}
+	return patience
+}
+
 // due returns the containers of a service that the attempt still has to start.
 func (w *world) due(s *service, a *attempt) []docker.Container {
 	if m := w.migrations[s.name]; m.concluded() || m.Container != "" || slices.Contains(w.stopped, s.name) {
@@ -78,7 +93,7 @@ func (w *world) due(s *service, a *attempt) []docker.Container {
 	}
 	return slices.DeleteFunc(containersOf(s, w.containers), func(c docker.Container) bool {
 		succeeded := s.oneShot && !s.migration && c.State.Status == docker.Exited && c.State.ExitCode == 0
-		return !c.Idle() || slices.Contains(a.Started, c.ID) || a.Retry && succeeded
+		return !c.Idle() || slices.Contains(a.Started, c.ID) || a.Trigger == byTimer && succeeded
 	})
 }
 
@@ -117,8 +132,7 @@ func (w *world) withoutHealthCheck() (list []finding) {
 	for _, s := range w.services {
 		for _, name := range slices.Sorted(maps.Keys(s.DependsOn)) {
 			if other := w.service(name); other != nil && !w.meets(other, s.DependsOn[name].Condition) {
-				list = append(list, finding{name, failed, "does not meet the condition " + s.DependsOn[name].Condition + " of " + s.name +
-					"; it must run, and service_healthy requires a healthcheck"})
+				list = append(list, finding{projectreport.Finding{Cause: projectreport.ConditionUnmet, Service: name, Other: s.name}, failed})
 			}
 		}
 	}

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,21 +8,20 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 // These are the delays before the runner looks again for a Secret that has not arrived, and for a stopped Docker.
 const secretInterval, dockerInterval = 200 * time.Millisecond, time.Second
 
 // reconcile does what is possible without waiting, and returns when to call it again if nothing happens. The
-// events are the stops of containers since the last call.
-func (r *Runner) reconcile(ctx context.Context, stops []docker.Event) (time.Duration, error) {
+// events are the exits of containers since the last call.
+func (r *Runner) reconcile(ctx context.Context, exits []docker.Event) (time.Duration, error) {
 	secret, err := r.readSecret()
 	if errors.Is(err, fs.ErrNotExist) {
 		return secretInterval, nil
@@ -39,12 +37,16 @@ func (r *Runner) reconcile(ctx context.Context, stops []docker.Event) (time.Dura
 		return dockerInterval, r.saveStatus(a)
 	}
 	if session == a.Session && (a.Phase == phaseStarting || a.Phase == phaseDone) {
-		w, err := r.record(ctx, a, stops, false)
+		w, err := r.record(ctx, a, exits, false)
 		if err != nil {
 			return 0, err
 		}
 		if a.Outcome == project.Succeeded && len(detached(w.revision, w.containers)) > 0 { // The retry restarts them.
 			r.conclude(a, project.Failed, join(w.problems()))
+		}
+		_ = r.rate(w, a) // A full disk must not keep a project down.
+		if id := secret.ID().Revision; id != w.id && w.mayMigrate() && r.updateOf(id).Kind == project.Revert {
+			return dockerInterval, nil // A retry has started the migration since the watch has ended.
 		}
 	}
 	if next := nextAttempt(a, secret.ID(), session, r.requests(), r.now()); next != nil {
@@ -67,7 +69,7 @@ func (r *Runner) begin(ctx context.Context, a *attempt) error {
 	if err != nil {
 		return err
 	}
-	if a.Repeat && w.id == a.Secret.Revision {
+	if a.Trigger == byRepeat && w.id == a.Secret.Revision {
 		maps.DeleteFunc(w.migrations, func(_ string, m migration) bool { return m.concluded() && m.State != migrationSucceeded })
 		if err := r.writeJSON(w.file(migrationsFile), w.migrations); err != nil {
 			return err
@@ -111,7 +113,9 @@ func (r *Runner) advance(ctx context.Context, a *attempt, secret project.Secret)
 	if err := r.saveStatus(a); err != nil {
 		return 0, err
 	}
-	wait = r.maintain(ctx)
+	if wait = r.maintain(ctx); a.Revision != r.revisionOf(stable) {
+		wait = min(wait, stableAfter)
+	}
 	if a.Outcome != project.Succeeded {
 		wait = min(wait, a.RetryAt.Sub(r.now()))
 	}
@@ -122,6 +126,9 @@ func (r *Runner) conclude(a *attempt, outcome project.Outcome, message string) {
 	if a.Refusal != "" {
 		outcome, message = project.Refused, a.Refusal
 	}
+	if a.requested() || a.Trigger == byChange && !a.AfterOutage {
+		a.UpdatedAt = r.now()
+	}
 	a.Phase, a.Outcome, a.Message = phaseDone, outcome, message
 	a.RetryDelay = min(max(2*a.RetryDelay, minRetryDelay), maxRetryDelay)
 	a.RetryAt = r.now().Add(a.RetryDelay)
@@ -130,7 +137,7 @@ func (r *Runner) conclude(a *attempt, outcome project.Outcome, message string) {
 func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Secret, log io.Writer) error {
 	plan, err := r.stage(ctx, secret, log)
 	if err == nil {
-		if a.Deploy { // It has shown the plan.
+		if a.requested() { // It has shown the plan.
 			a.Shown = plan.Warnings
 		} else {
 			warn(log, plan.LeftBehind)
@@ -168,7 +175,7 @@ func warn(log io.Writer, warnings []string) {
 }
 
 func (r *Runner) switchingPhase(ctx context.Context, a *attempt, log io.Writer) (err error) {
-	if a.Deploy || a.Revision != r.revisionOf(active) {
+	if u := r.updateOf(a.Revision); u.startsAll(a) || !u.keepsStopped() && a.Revision != r.revisionOf(active) {
 		if err := r.remove(r.local(stoppedFile)); err != nil {
 			return err
 		}
@@ -199,8 +206,10 @@ func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (
 		return 0, errors.New(join(plan.problems))
 	case plan.outcome == project.Succeeded:
 		warn(log, w.endless())
-		if err := r.markGood(w); err != nil {
-			return 0, err
+		if w.update.State != projectreport.Watching {
+			if err := r.markGood(w); err != nil {
+				return 0, err
+			}
 		}
 		if err := r.cleanUp(ctx); err != nil {
 			fmt.Fprintln(log, "Warning: old revisions or images remain:", err)
@@ -213,17 +222,15 @@ func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (
 			a.Shown = append(a.Shown, problem.String())
 			fmt.Fprintln(log, "Waiting:", problem)
 		}
+		if restarted := problem.Cause == projectreport.Restarting || problem.Cause == projectreport.Restarted; restarted && !slices.Contains(a.Shown, problem.Service) {
+			a.Shown = append(a.Shown, problem.Service)
+			r.showLogs(ctx, w, []finding{problem}, log)
+		}
 	}
 	return plan.recheckAfter, nil
 }
 
-func join(problems []finding) string {
-	sentences := make([]string, len(problems))
-	for i, problem := range problems {
-		sentences[i] = problem.String()
-	}
-	return strings.Join(sentences, ", and ")
-}
+func join(problems []finding) string { return reported(problems).String() }
 
 func (r *Runner) start(ctx context.Context, w *world, a *attempt, containers []docker.Container, log io.Writer) error {
 	ctx = context.WithoutCancel(ctx) // Docker would complete the start anyway.
@@ -246,44 +253,4 @@ func (r *Runner) start(ctx context.Context, w *world, a *attempt, containers []d
 		a.Started, a.ProgressAt = append(a.Started, c.ID), r.now()
 	}
 	return nil
-}
-
-var colors = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]")
-
-// showLogs adds the last lines of the services that do not work to the log, and those of their health checks.
-func (r *Runner) showLogs(ctx context.Context, w *world, problems []finding, log io.Writer) {
-	const maxBytes = 16 << 10
-	for _, problem := range problems {
-		var output bytes.Buffer
-		_ = r.docker.Compose(ctx, &output, w.composeArgs("logs", "--no-color", "--tail", "20", "--", problem.service)...) // The output says why.
-		for _, c := range containersOf(w.service(problem.service), w.containers) {
-			if health := c.State.Health; health.Status == docker.Unhealthy && len(health.Log) > 0 {
-				fmt.Fprintf(&output, "The health check of %s has printed: %s\n", problem.service, strings.TrimSpace(health.Log[len(health.Log)-1].Output))
-			}
-		}
-		lines := colors.ReplaceAllString(output.String(), "")
-		fmt.Fprint(log, lines[max(len(lines)-maxBytes, 0):])
-	}
-}
-
-// markGood makes a working revision the target of later rollbacks.
-func (r *Runner) markGood(w *world) error {
-	last, err := r.linked(good)
-	if err != nil || last.id == w.id {
-		return err
-	}
-	if last.id != "" {
-		was, err := last.identity()
-		if err != nil {
-			return err
-		}
-		is, err := w.identity()
-		if err == nil && was != is {
-			err = r.link(r.state(previous), last.id)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return r.link(r.state(good), w.id)
 }

@@ -30,6 +30,8 @@ func (r *Runner) look(ctx context.Context, afterOutage bool) (w *world, err erro
 	if w.containers, err = r.docker.Containers(ctx, w.name); err != nil {
 		return nil, err
 	}
+	w.crashes, _ = readJSON[crashes](r.run(crashesFile)) // The next crash replaces a damaged file.
+	w.update = w.lastUpdate()
 	w.migrations = updateMigrations(w.revision, stored, w.containers, afterOutage, w.now)
 	w.stopped = slices.DeleteFunc(w.stopped, w.runs)
 	return w, nil
@@ -40,17 +42,17 @@ func (w *world) runs(service string) bool {
 	return slices.ContainsFunc(w.containers, func(c docker.Container) bool { return c.Service() == service && !c.OneOff() && !c.Idle() })
 }
 
-// record observes the active revision, and stores the results of migrations and the user's stops. Docker closes its
+// record observes the active revision, and stores the results of migrations, the crashes and the user's stops. Docker closes its
 // API before it stops containers, and the runner stops them only in a switch. Any other stop is therefore the user's.
-func (r *Runner) record(ctx context.Context, a *attempt, stops []docker.Event, afterOutage bool) (*world, error) {
+func (r *Runner) record(ctx context.Context, a *attempt, exits []docker.Event, afterOutage bool) (*world, error) {
 	w, err := r.look(ctx, afterOutage)
 	if err != nil || w.id == "" {
 		return w, err
 	}
-	for _, e := range stops {
+	for _, e := range exits {
 		labels := e.Actor.Attributes
 		s := w.service(labels[docker.LabelService])
-		own := s != nil && labels[docker.LabelProject] == w.name && labels[docker.LabelOneOff] != "True"
+		own := e.Action == docker.EventStop && s != nil && labels[docker.LabelProject] == w.name && labels[docker.LabelOneOff] != "True"
 		if own && !a.CreatedAt.IsZero() && time.Unix(0, e.TimeNano).After(a.CreatedAt) && !w.runs(s.name) && !slices.Contains(w.stopped, s.name) {
 			w.stopped = append(w.stopped, s.name)
 			if m, started := w.migrations[s.name]; started { // A process can exit with 0 on a signal.
@@ -59,6 +61,9 @@ func (r *Runner) record(ctx context.Context, a *attempt, stops []docker.Event, a
 		}
 	}
 	// A full disk must not keep a project down. A migration that cannot be recorded does not start.
+	w.noteCrashes(a, exits)
+	_ = r.writeJSON(r.run(crashesFile), w.crashes)
+	_ = r.adoptVolumes(w) // The switch, which depends on it, repeats it.
 	if len(w.stopped) > 0 {
 		_ = r.writeJSON(r.local(stoppedFile), w.stopped)
 	} else {

@@ -99,7 +99,7 @@ func (r *Runner) ProtectImages(ctx context.Context) error {
 	defer cancel()
 	s := survey{At: r.now(), Moved: map[string]string{}, Problems: map[string]string{}}
 	asked := map[string]bool{}
-	for _, link := range []string{active, good, previous} {
+	for _, link := range []string{active, good, previous, stable} {
 		v, err := r.linked(link)
 		if err != nil {
 			return err
@@ -142,8 +142,8 @@ func (r *Runner) protectImage(ctx, asking context.Context, pin string, credentia
 	case !errors.Is(err, errVanished):
 		return fmt.Errorf("its registry did not answer: %w", err)
 	}
-	if err := r.saveImage(ctx, pin, math.MaxInt64); err != nil {
-		return fmt.Errorf("its registry has dropped it, and it cannot be saved: %w", err)
+	if err := r.guarded(ctx, func(ctx context.Context) error { return r.saveImage(ctx, pin, math.MaxInt64) }); err != nil {
+		return fmt.Errorf("its registry has dropped it or refuses the login, and it cannot be saved: %w", err)
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (f files) registryWarnings(v *revision) (warnings []string) {
 	s, _ := readJSON[survey](f.state(surveyFile)) // The next survey replaces a damaged file.
 	var moved []string
 	for _, image := range slices.Sorted(maps.Keys(v.pins)) {
-		if s.Moved[image] == v.pins[image] {
+		if s.Moved[image] == v.pins[image] && !f.pulls().skips(image, v) {
 			moved = append(moved, image)
 		}
 		if problem := s.Problems[v.pins[image]]; problem != "" {

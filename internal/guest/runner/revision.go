@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -16,8 +15,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 // These are the conditions of depends_on that require more than a start.
@@ -80,6 +77,8 @@ type definition struct {
 	ContainerName string                `json:"container_name"`
 	NetworkMode   string                `json:"network_mode"`
 	DependsOn     map[string]dependency `json:"depends_on"`
+	VolumesFrom   []string              `json:"volumes_from"`
+	Tmpfs         []string
 	Networks      map[string]any
 	Volumes       []struct {
 		Type, Source, Target string
@@ -220,29 +219,16 @@ func (v *revision) loadLock() error {
 	}
 	for _, s := range v.services {
 		for _, m := range l.Services[s.name].Volumes {
-			s.addImageVolume(strings.ReplaceAll(m["target"], "$$", "$"))
+			s.addImageVolume(cmp.Or(l.Volumes[m["source"]]["name"], m["source"]), strings.ReplaceAll(m["target"], "$$", "$"))
 		}
 	}
 	return nil
 }
 
-func (s *service) addImageVolume(target string) {
+func (s *service) addImageVolume(name, target string) {
 	if !slices.ContainsFunc(s.mounts, func(m mount) bool { return m.target == target }) {
-		s.mounts = append(s.mounts, mount{volume: project.AnonymousVolume(s.name, target), target: target, writable: true})
+		s.mounts = append(s.mounts, mount{volume: name, target: target, writable: true})
 	}
-}
-
-// imageVolumes returns the targets of an image's volumes for which the service needs a named volume.
-func (v *revision) imageVolumes(s *service, declared map[string]struct{}) (targets []string) {
-	if !exists(v.file("targets-" + s.name)) {
-		return nil
-	}
-	for _, target := range slices.Sorted(maps.Keys(declared)) {
-		if target = path.Join("/", target); target != "/" && !slices.Contains(v.lines("targets-"+s.name), target) {
-			targets = append(targets, target)
-		}
-	}
-	return targets
 }
 
 // service returns nil if the revision does not run a service.

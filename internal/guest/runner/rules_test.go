@@ -285,6 +285,7 @@ func TestVanishedImageMovesWithTheData(t *testing.T) {
 	require.ErrorContains(t, g.ProtectImages(t.Context()), "may lack the image db:1: its registry did not answer")
 	g.registryDown = false
 	g.deploy(application("app:2", succeeds, "first"), project.Succeeded)
+	g.now = g.now.Add(stableAfter)
 	g.deploy(application("app:3", succeeds, "first"), project.Succeeded)
 	blobs, _ := filepath.Glob(g.state(imagesDir, blobsDir, "*"))
 	assert.Empty(t, blobs)
@@ -306,12 +307,13 @@ func TestSameProjectKeepsTheTargetOfARollback(t *testing.T) {
 	g := deployed(t)
 	second := application("app:2", succeeds, "first")
 	g.deploy(second, project.Succeeded)
+	wanted := "before-" + second.secret().ID().Revision
 	second.owner, second.pull = 1234, "token"
 	g.deploy(second, project.Succeeded)
 	backup, archive, err := g.Previous()
 	require.NoError(t, err)
 	assert.Equal(t, application("app:1", succeeds, "first").secret().Archive, archive)
-	assert.Equal(t, "backup", backup)
+	assert.Equal(t, wanted, backup)
 }
 
 func TestStagedRevisionLastsAnHour(t *testing.T) {

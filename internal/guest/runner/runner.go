@@ -36,6 +36,7 @@ type engine interface {
 	Load(ctx context.Context, archive io.Reader) error
 	RemoveImage(ctx context.Context, name string) error
 	Build(ctx context.Context, output io.Writer, environment []string, args ...string) error
+	InstallGit(ctx context.Context, output io.Writer) error
 	BuildProcesses() []string
 	Tag(ctx context.Context, id, name string) error
 	PruneBuildCache(ctx context.Context, keep int64) error
@@ -51,6 +52,12 @@ type Runner struct {
 	// takeOver makes sure that the project's unit runs this package.
 	takeOver func(ctx context.Context) error
 	now      func() time.Time
+	// sleep waits between two looks at the service's progress.
+	sleep func(ctx context.Context, d time.Duration) error
+	// probe sends a request to the port of a route.
+	probe func(ctx context.Context, route project.Route) answer
+	// journal receives the logs that must outlast their containers.
+	journal io.Writer
 	// space returns the free and the total bytes of the disk.
 	space func() (free, total int64)
 	// surveyedAt is when this process has last asked the registries.
@@ -61,7 +68,7 @@ type Runner struct {
 func New() *Runner {
 	r := &Runner{
 		files: files{root: "/", beforeWrite: func() error { return nil }}, docker: docker.New(),
-		resolve: resolveInRegistry, fenced: freeze.Fenced, now: time.Now, space: diskSpace,
+		resolve: resolveInRegistry, fenced: freeze.Fenced, now: time.Now, space: diskSpace, sleep: sleep, probe: probeRoute, journal: io.Discard,
 	}
 	r.takeOver = r.replaceScript
 	return r

@@ -29,7 +29,7 @@ type inbox struct {
 	wake chan struct{}
 
 	mu    sync.Mutex
-	stops []docker.Event
+	exits []docker.Event
 	// cancel ends the running reconcile, which has begun with secret.
 	cancel func()
 	secret project.SecretID
@@ -49,6 +49,7 @@ func (r *Runner) Serve(ctx context.Context, log io.Writer) error {
 		return err
 	}
 	defer unlock()
+	r.journal = log
 	watcher, err := fsnotify.NewWatcher()
 	if err != nil {
 		return err
@@ -88,10 +89,10 @@ func (r *Runner) reconcileOnce(ctx context.Context, in *inbox, log io.Writer) ti
 	defer cancel()
 	in.mu.Lock()
 	secret, _ := r.readSecret() // reconcile reports the error.
-	stops := in.stops
-	in.stops, in.cancel, in.secret = nil, cancel, secret.ID()
+	exits := in.exits
+	in.exits, in.cancel, in.secret = nil, cancel, secret.ID()
 	in.mu.Unlock()
-	wait, err := r.reconcile(ctx, stops)
+	wait, err := r.reconcile(ctx, exits)
 	if err == nil {
 		return wait
 	}
@@ -104,9 +105,9 @@ func (r *Runner) reconcileOnce(ctx context.Context, in *inbox, log io.Writer) ti
 func (r *Runner) watchDocker(ctx context.Context, in *inbox) {
 	for ctx.Err() == nil {
 		_ = r.docker.Events(ctx, func(e docker.Event) { // reconcile reports that Docker is down.
-			if e.Action == "stop" {
+			if e.Action == docker.EventStop || e.Action == docker.EventDie {
 				in.mu.Lock()
-				in.stops = append(in.stops, e)
+				in.exits = append(in.exits, e)
 				in.mu.Unlock()
 			}
 			in.notify()

@@ -18,6 +18,8 @@ type session struct {
 	*Runner
 	// expected is the ID of the request for an attempt that Expect has made.
 	expected string
+	// previous is the revision that Previous has returned. Plugins up to 786b0219 do not say that they roll back.
+	previous string
 	requests <-chan incoming
 	// unlock is set while the session holds buildLock. mirror is the context that it has compared last.
 	unlock func()
@@ -78,15 +80,7 @@ func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error
 		if q.Operation == project.Data { // It belongs to an upload that has ended.
 			continue
 		}
-		result, err := s.handle(ctx, &q.Request, answerLog{answers, q.ID})
-		if diskFull(err) {
-			err = fmt.Errorf("the guest's disk is full, and kubectl infra status shows the remedy within a minute: %w", err)
-		}
-		if err != nil {
-			result = project.Result{Outcome: project.Refused, Message: err.Error()}
-		} else if result.Outcome == "" {
-			result.Outcome = project.Succeeded
-		}
+		result := s.answer(ctx, &q.Request, answerLog{answers, q.ID})
 		if err := answers.Encode(project.Answer{Request: q.ID, Result: &result}); err != nil {
 			return err
 		}
@@ -94,21 +88,40 @@ func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error
 	return nil
 }
 
+func (s *session) answer(ctx context.Context, q *project.Request, log io.Writer) project.Result {
+	result, err := s.handle(ctx, q, log)
+	if diskFull(err) {
+		err = fmt.Errorf("the guest's disk is full, and kubectl infra status shows the remedy within a minute: %w", err)
+	}
+	if err != nil {
+		result = project.Result{Outcome: project.Refused, Message: err.Error(), Report: result.Report}
+	} else if result.Outcome == "" {
+		result.Outcome = project.Succeeded
+	}
+	return result
+}
+
 func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer) (result project.Result, err error) {
 	switch q.Operation {
 	case project.Check:
-		result.Warnings, err = s.Check(ctx, q.SecretID.Revision)
+		if result.Report, result.Warnings, err = s.Check(ctx, q.SecretID.Revision); err == nil && q.Kind == project.Deploy {
+			err = s.forgetRollback()
+		}
 	case project.Preview:
 		result.Plan, err = s.preview(ctx, q.Secret, log)
 	case project.Stage:
 		s.forgetExpired()
-		result.Plan, err = s.stage(ctx, q.Secret, log)
+		result.Plan, err = s.stageFor(ctx, q, log)
+		s.notePull(ctx, q, err)
 	case project.Expect:
 		return s.expect(ctx, q)
 	case project.Await:
 		return s.await(ctx, q.SecretID, s.expected, log), nil
+	case project.Watch:
+		return s.watch(ctx, q.SecretID, log)
 	case project.Previous:
 		result.Backup, result.Archive, err = s.Previous()
+		s.previous = project.Digest(result.Archive)
 	case project.Unbuilt:
 		return s.unbuilt(ctx, q)
 	case project.Compare, project.List, project.Upload:
@@ -131,6 +144,12 @@ func (s *session) expect(ctx context.Context, q *project.Request) (result projec
 	}
 	last, err := s.Mark(q.Backup)
 	if err != nil {
+		return result, err
+	}
+	if q.Kind == "" && s.previous == q.SecretID.Revision {
+		q.Kind = project.Rollback
+	}
+	if err := s.recordUpdate(ctx, q); err != nil {
 		return result, err
 	}
 	result.CanRollBack = last != "" && last != q.SecretID.Revision

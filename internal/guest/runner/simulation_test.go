@@ -7,12 +7,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 var seeds = flag.Int("seeds", 12, "number of random schedules")
@@ -144,5 +147,61 @@ func (s *simulation) verify() {
 		wanted, err := os.ReadFile(s.state(active, "files/project/site/index"))
 		require.NoError(s.t, err)
 		require.Equal(s.t, string(wanted), text(s.site("index")))
+	}
+}
+
+func TestRolloutSurvivesThePluginsDeathAtEachStep(t *testing.T) {
+	t.Parallel()
+	for steps := 1; ; steps++ {
+		p := newPlugin(t, application("app:1", succeeds, "first"))
+		old := p.image("web")
+		p.publish("app:1", "migrate", fails)
+		p.dieAfter = steps
+		if state, _ := p.pull(nightly); state == rollout.RolledBack {
+			require.Greater(t, steps, 15)
+			return
+		}
+		require.Contains(t, p.night(rollout.RolledBack), "migrate has exited with code 1", "step %d", steps)
+		require.Equal(t, fmt.Sprint("backup-", p.backups), p.rollout.Backup)
+		require.Equal(t, 1, strings.Count(fmt.Sprint(p.history), "start migrate"), "step %d", steps)
+		require.Equal(t, old, p.image("web"))
+		p.night(rollout.Unchanged)
+	}
+}
+
+// Each night publishes an image, kills the plugin and the runner somewhere, and disturbs the guest. The next run must leave a
+// project that works.
+func TestRulesHoldInRandomNights(t *testing.T) {
+	t.Parallel()
+	for seed := range *seeds {
+		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
+			t.Parallel()
+			p := newPlugin(t, application("app:1", succeeds, "first"))
+			s := &simulation{guestModel: p.guestModel, random: rand.New(rand.NewPCG(uint64(seed), 1))}
+			for range 2 {
+				old, image := p.image("web"), pick(s, [2]string{}, [2]string{}, [2]string{"web", exitsAtOnce}, [2]string{"web", crashesSlowly},
+					[2]string{"web", "500"}, [2]string{"migrate", fails})
+				p.publish("app:1", image[0], image[1])
+				p.history, p.dieAfter, p.crashAfter = nil, 1+s.random.IntN(pick(s, 15, 150)), s.random.IntN(60)
+				state, _ := p.pull(nightly)
+				t.Log(image, state)
+				p.dieAfter, p.crashAfter = 0, 0
+				pick(s, p.tick, p.tick, p.reboot, p.losePower, p.move)()
+				p.settle()
+				state, err := p.pull(nightly)
+				require.Contains(t, []rollout.State{rollout.Unchanged, rollout.Updated, rollout.RolledBack}, state, "%v", err)
+
+				report := p.report()
+				require.Empty(t, report.Findings)
+				require.LessOrEqual(t, strings.Count(fmt.Sprint(p.history), "start migrate"), 1)
+				if report.Update == projectreport.RolledBack {
+					require.Equal(t, old, p.image("web"))
+					require.True(t, image[0] != "" || report.Failure[0].Cause == projectreport.MigrationInterrupted, "a good image was rolled back: %s", report.Failure)
+				} else {
+					require.Equal(t, p.pin("app:1"), p.image("web"))
+					require.Empty(t, image[1]+string(report.Update))
+				}
+			}
+		})
 	}
 }

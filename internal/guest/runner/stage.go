@@ -24,6 +24,12 @@ var errFenced = errors.New("the guest is fenced, because the project is moving o
 
 // stage makes the revision of a Secret ready to run, and returns its plan. It changes nothing that runs.
 func (r *Runner) stage(ctx context.Context, secret project.Secret, log io.Writer) (*project.Plan, error) {
+	return r.stageFor(ctx, &project.Request{Secret: secret}, log)
+}
+
+// stageFor is like stage, and applies the rules of a Pull. If that finds no new image, it stores nothing.
+func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer) (*project.Plan, error) {
+	secret := q.Secret
 	if r.fenced() {
 		return nil, errFenced
 	}
@@ -45,9 +51,24 @@ func (r *Runner) stage(ctx context.Context, secret project.Secret, log io.Writer
 	if err := r.fetchImages(ctx, v, secret.Credentials, log); err != nil {
 		return nil, err
 	}
+	var skipped []string
+	if q.Kind == project.Pull && !q.Retry {
+		if skipped, err = r.skipRejected(v); err != nil {
+			return nil, err
+		}
+	}
 	plan, err := r.plan(ctx, v)
 	if err != nil || v.id == r.revisionOf(active) && !rebuilt {
 		return plan, err
+	}
+	if q.Unattended && len(plan.LeftBehind) > 0 { // A database would start empty, and pass its watch.
+		return nil, fmt.Errorf("with the new images, %s; to update anyway, deploy with --pull --yes", plan.LeftBehind[0])
+	}
+	if q.Kind == project.Pull {
+		plan.Changes = slices.DeleteFunc(plan.Changes, func(c project.Change) bool { return c.Action == project.Run })
+		if plan.Skipped = skipped; !plan.ChangesImage() {
+			return plan, nil
+		}
 	}
 	if r.fenced() {
 		return nil, errFenced
@@ -251,38 +272,18 @@ func (r *Runner) writeLock(ctx context.Context, v *revision) error {
 			}
 		}
 		locked := lockedService{Image: name, Labels: map[string]string{"computer.socialweb.mounts": project.Digest(records)}, Volumes: []map[string]string{}}
-		for _, target := range v.imageVolumes(s, image.Config.Volumes) {
+		targets, err := r.imageVolumes(ctx, v, s, image.Config.Volumes)
+		if err != nil {
+			return err
+		}
+		for _, target := range targets {
 			source := project.AnonymousVolume(s.name, target)
 			locked.Volumes = append(locked.Volumes, map[string]string{"type": "volume", "source": source, "target": strings.ReplaceAll(target, "$", "$$")})
-			l.Volumes[source] = map[string]string{"name": source}
+			l.Volumes[source] = map[string]string{"name": r.imageVolumeName(s, target)}
 		}
 		l.Services[s.name] = locked
 	}
 	return r.writeJSON(v.file("lock.yaml"), l)
-}
-
-// addImageVolumes completes the mounts of a revision that has no lock yet. If an image has not been pulled, the
-// service is assumed to keep the volumes that it has.
-func (r *Runner) addImageVolumes(ctx context.Context, v, old *revision) error {
-	for _, s := range v.services {
-		var declared map[string]struct{}
-		if pin := v.pins[s.image]; pin != "" {
-			_, image, err := r.localImage(ctx, pin)
-			if err != nil && !errors.Is(err, docker.ErrNotFound) {
-				return err
-			}
-			declared = image.Config.Volumes
-		} else if before := old.service(s.name); before != nil {
-			declared = map[string]struct{}{}
-			for _, m := range before.mounts[len(old.declaredMounts(before)):] {
-				declared[m.target] = struct{}{}
-			}
-		}
-		for _, target := range v.imageVolumes(s, declared) {
-			s.addImageVolume(target)
-		}
-	}
-	return nil
 }
 
 // plan compares a revision with the active one.
@@ -313,6 +314,7 @@ func (r *Runner) plan(ctx context.Context, v *revision) (*project.Plan, error) {
 		return nil, err
 	}
 	plan.Warnings = append(plan.Warnings, r.registryWarnings(v)...)
+	plan.Details = slices.Concat(r.deletedFiles(old, v, f), r.movedBases(old, v))
 	return plan, nil
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 // switchTo makes a staged revision the active one, and creates its containers. It returns warnings that last.
@@ -22,18 +23,23 @@ func (r *Runner) switchTo(ctx context.Context, id string, log io.Writer) (warnin
 	// Docker completes a stop that its caller has abandoned, so the next attempt would misjudge that container.
 	ctx, cancel := linger(ctx, project.StopTimeout)
 	defer cancel()
-	old, err := r.linked(active)
+	w, err := r.look(ctx, false)
+	if err == nil {
+		err = r.adoptVolumes(w)
+	}
 	if err != nil {
 		return nil, err
+	}
+	old := w.revision
+	if old.id != id && len(w.containers) > 0 {
+		r.keepLogs(ctx, old)
 	}
 	v, err := r.revision(id)
 	if err != nil {
 		return nil, err
 	}
-	for _, dir := range v.lines("directories") {
-		if err := os.MkdirAll(r.path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode
-			return nil, err
-		}
+	if err := r.createDirectories(v); err != nil {
+		return nil, err
 	}
 	if warnings, err = r.updateUploads(ctx, old, v); err != nil {
 		return nil, err
@@ -44,10 +50,19 @@ func (r *Runner) switchTo(ctx context.Context, id string, log io.Writer) (warnin
 	if err := r.removeOutdated(ctx, old, v, log); err != nil {
 		return nil, err
 	}
-	if err := r.activate(v); err != nil {
+	if err := r.activate(old, v); err != nil {
 		return nil, err
 	}
 	return warnings, r.create(ctx, v, log)
+}
+
+func (r *Runner) createDirectories(v *revision) error {
+	for _, dir := range v.lines("directories") {
+		if err := os.MkdirAll(r.path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode
+			return err
+		}
+	}
+	return nil
 }
 
 // linger returns a context that ends some time after its parent.
@@ -114,14 +129,23 @@ func (r *Runner) removeOutdated(ctx context.Context, old, v *revision, log io.Wr
 	return nil
 }
 
-// activate links a revision. If it was not active, its migrations have not run yet.
-func (r *Runner) activate(v *revision) error {
+// activate links a revision. If it was not active, the kind of its update decides which migrations run.
+func (r *Runner) activate(old, v *revision) error {
 	if r.revisionOf(active) != v.id {
 		if err := r.remove(v.file("backup")); err != nil {
 			return err
 		}
-		if err := r.writeJSON(v.file(migrationsFile), migrations{}); err != nil {
+		kept, err := keptMigrations(old, v, r.now())
+		if err != nil {
 			return err
+		}
+		if err := r.writeJSON(v.file(migrationsFile), kept); err != nil {
+			return err
+		}
+		if old.id != "" && old.lastUpdate().State != projectreport.RollingBack { // A retry can overtake a rollback.
+			if err := r.remove(old.file(updateFile)); err != nil {
+				return err
+			}
 		}
 		if err := r.link(r.state(active), v.id); err != nil {
 			return err

@@ -96,6 +96,24 @@ func (v *revision) dataWarning(u upload) string {
 		"To use your copy, " + remedy + ", and deploy again. To prevent such changes, mount it with :ro."
 }
 
+// deletedFiles counts the files that each outdated upload loses, because a checkout can lack files that Git ignores.
+func (f files) deletedFiles(old, v *revision, known facts) (details []string) {
+	for _, u := range v.uploads {
+		if known.uploads[u.key] != uploadOutdated {
+			continue
+		}
+		present, _ := entries(f.path(project.Root), v, u) // inspectUpload has read them.
+		deleted := slices.DeleteFunc(present, func(e entry) bool {
+			_, absent := os.Lstat(v.file("files/" + e.path))
+			return absent == nil || e.IsDir() || old.isMountPoint(e)
+		})
+		if len(deleted) > 0 {
+			details = append(details, fmt.Sprintf("%d of the files in %s will be deleted, because your copy lacks them. To keep them, use --skip-mount.", len(deleted), u.path))
+		}
+	}
+	return details
+}
+
 // entry is a file, a link or a directory of an upload.
 type entry struct {
 	path string

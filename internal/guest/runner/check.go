@@ -1,0 +1,104 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+)
+
+// checkError is a failure of the check. Its message can contain the project's variables, but its findings cannot.
+type checkError struct {
+	message  string
+	findings projectreport.Findings
+}
+
+func (e *checkError) Error() string { return e.message }
+
+func failCheck(cause projectreport.Cause, message string) error {
+	return &checkError{message, projectreport.Findings{{Cause: cause}}}
+}
+
+// Check returns an error unless the Secret's revision works, and otherwise the warnings about it. It always returns the
+// state of the project. If a revision is given, the Secret must have it.
+func (r *Runner) Check(ctx context.Context, revision string) (_ *projectreport.Report, warnings []string, err error) {
+	report := &projectreport.Report{RestartRequired: r.restartRequired()}
+	warnings, err = r.examine(ctx, revision, report)
+	if failure, known := errors.AsType[*checkError](err); known {
+		report.Findings = failure.findings
+	} else if errors.Is(err, docker.ErrDown) {
+		report.Findings = projectreport.Findings{{Cause: projectreport.DockerDown}}
+	} else if err != nil {
+		report.Findings = projectreport.Findings{{Cause: projectreport.Unknown}}
+	}
+	return report, warnings, err
+}
+
+// examine adds to the report what it learns on its way.
+func (r *Runner) examine(ctx context.Context, revision string, report *projectreport.Report) (warnings []string, _ error) {
+	secret, err := r.readSecret()
+	if err != nil {
+		return nil, failCheck(projectreport.SecretMissing, "the guest lacks the project's Secret: "+err.Error())
+	}
+	id := secret.ID()
+	u := r.updateOf(cmp.Or(revision, id.Revision))
+	report.Update, report.Failure, report.Backup, report.PullFailed = u.State, u.Failure, u.Backup, r.pulls().Failed
+	a, err := r.status()
+	if err == nil {
+		err = r.checkAttempt(a, id, revision)
+	}
+	if err != nil {
+		return nil, err
+	}
+	w, err := r.look(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	if w.id != a.Revision {
+		return nil, failCheck(projectreport.FilesMissing, "the project's state in "+project.Root+"/.state is missing or has changed: deploy the project again")
+	}
+	report.UpdatedAt = latest(a.UpdatedAt, w.migratedAt())
+	report.Newer, report.Skipped = r.newerImages(w.revision)
+	for _, u := range w.uploads {
+		if !exists(r.path(project.Root, u.path)) {
+			return nil, failCheck(projectreport.FilesMissing, "the mount "+path.Join(project.Root, u.path)+" is missing")
+		}
+	}
+	if problems := w.problems(); len(problems) > 0 {
+		return nil, &checkError{join(problems), reported(problems)}
+	}
+	if u.State == projectreport.RollbackFailed && len(r.silentPorts(ctx, u.Answers)) == 0 {
+		report.Update = projectreport.RolledBack
+	}
+	return slices.Concat(a.Warnings, w.endless(), r.registryWarnings(w.revision)), nil
+}
+
+// checkAttempt returns an error unless the service has created the containers for a Secret.
+func (r *Runner) checkAttempt(a *attempt, id project.SecretID, revision string) error {
+	switch {
+	case revision != "" && (revision != id.Revision || a.Substitution != ""):
+		return failCheck(projectreport.NotApplied, "the guest has another revision")
+	case !r.serviceRuns():
+		return failCheck(projectreport.RunnerDown, project.Unit+" is not running in the guest: a deploy starts it")
+	case a.DockerDown:
+		return docker.ErrDown
+	case a.Secret == id && (a.Refusal != "" || a.Message != "" && a.CreatedAt.IsZero()):
+		return failCheck(projectreport.NotApplied, "the project's last update has failed: "+cmp.Or(a.Refusal, a.Message))
+	case a.Secret != id || a.CreatedAt.IsZero() || a.Phase == phaseStopped:
+		return failCheck(projectreport.Starting, "the project is being started or updated")
+	}
+	return nil
+}
+
+// restartRequired reports whether a package asks for a restart. Debian's Docker neither asks nor restarts after its upgrade.
+func (f files) restartRequired() bool {
+	running, err := os.Stat(f.path("/proc", text(f.path("/run/docker.pid")), "exe"))
+	installed, missing := os.Stat(f.path("/usr/sbin/dockerd"))
+	return exists(f.path("/run/reboot-required")) || err == nil && missing == nil && !os.SameFile(running, installed)
+}

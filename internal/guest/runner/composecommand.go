@@ -1,0 +1,89 @@
+package runner
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+// ComposeCommand returns the arguments and the additional environment of a Compose command in the project.
+func (r *Runner) ComposeCommand(args []string, messages io.Writer) (all, environment []string, _ error) {
+	if r.revisionOf(active) == "" {
+		return nil, nil, errors.New("the project has not started yet: kubectl infra deploy shows why")
+	}
+	config := r.run("docker", "config.json")
+	if err := os.MkdirAll(path.Dir(config), 0o700); err != nil {
+		return nil, nil, err
+	}
+	if err := os.Symlink(r.secrets(project.KeyRegistry), config); err != nil && !errors.Is(err, os.ErrExist) {
+		return nil, nil, err
+	}
+	flags, err := r.skipMigrations(args, messages)
+	if err != nil {
+		return nil, nil, err
+	}
+	v, args := &revision{dir: r.state(active)}, append(flags, args...)
+	return append([]string{"docker", "compose"}, v.composeArgs(args...)...), []string{"DOCKER_CONFIG=" + path.Dir(config)}, nil
+}
+
+// skipMigrations returns the flags with which a command repeats no finished migration that it does not name.
+func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, error) {
+	verb, named := project.ComposeVerb(args)
+	if !slices.Contains([]string{"up", "start", "restart", "run", "scale"}, verb) {
+		return nil, nil
+	}
+	v, err := r.linked(active)
+	if err != nil {
+		return nil, err
+	}
+	records, err := migrationsOf(v)
+	if err != nil {
+		return nil, err
+	}
+	var finished []string
+	for _, s := range v.services {
+		// The command run creates its own container, and its further arguments are no services.
+		if m := records[s.name]; m.concluded() && (verb == "run" || !slices.Contains(named, s.name)) {
+			if finished = append(finished, s.name); m.State != migrationSucceeded && !slices.Contains(named, s.name) {
+				fmt.Fprintf(messages, "Warning: the migration %s has not succeeded, and this command does not run it again.\n", s.name)
+			}
+		}
+	}
+	if len(finished) == 0 {
+		return nil, nil
+	}
+	override := map[string]any{"services": v.withoutMigrations(finished, verb)}
+	file := r.run("overrides", project.Digest(fmt.Append(nil, override))+".json")
+	return []string{"--file", file}, r.writeJSON(file, override)
+}
+
+// withoutMigrations returns the attributes that keep a command from starting some services. Compose recreates a container
+// whose depends_on has changed, so the commands that create containers scale those services to zero instead. That removes their
+// containers, and so is impossible for a service whose volumes another one mounts.
+func (v *revision) withoutMigrations(names []string, verb string) map[string]any {
+	services, creates := map[string]any{}, verb != "start" && verb != "restart"
+	for _, s := range v.services {
+		mounts := func(other *service) bool { return slices.Contains(other.volumeSources(), s.name) }
+		optional := map[string]any{}
+		for _, name := range names {
+			if d, depends := s.DependsOn[name]; depends {
+				optional[name] = map[string]any{"condition": d.Condition, "required": false}
+			}
+		}
+		switch skipped := slices.Contains(names, s.name); {
+		case skipped && creates && !slices.ContainsFunc(v.services, mounts):
+			services[s.name] = map[string]any{"scale": 0, "deploy": map[string]int{"replicas": 0}}
+		case creates:
+		case skipped:
+			services[s.name] = map[string]any{"profiles": []string{"finished-migration"}}
+		case len(optional) > 0:
+			services[s.name] = map[string]any{"depends_on": optional}
+		}
+	}
+	return services
+}

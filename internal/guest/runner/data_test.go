@@ -1,0 +1,80 @@
+package runner
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+func TestVolumesFromKeepsTheVolumeOfAnImage(t *testing.T) {
+	t.Parallel()
+	g := newGuest(t)
+	g.deploy(services(`files: {image: "app:1"}, db: {image: "db:1", volumes_from: [files]}, dump: {image: "db:1", volumes_from: ["db:ro"]}`), project.Succeeded)
+	require.Equal(t, project.AnonymousVolume("db", "/var/lib/db"), g.container("db").Mounts[0].Name)
+	require.Empty(t, g.container("dump").Mounts, "a volume of its own would hide the inherited one")
+
+	released := docker.Mount{Name: project.Digest(nil), Destination: "/var/lib/db", RW: true} // Docker has named it under an earlier release.
+	g.container("db").Mounts = []docker.Mount{released}
+	g.move()
+	g.settle()
+	require.Equal(t, []docker.Mount{released}, g.container("db").Mounts)
+	g.deploy(services(`db: {image: "db:1"}`), project.Succeeded)
+	require.Equal(t, []docker.Mount{released}, g.container("db").Mounts)
+}
+
+func TestPlanCountsDeletedFiles(t *testing.T) {
+	g := deployed(t)
+	next := application("app:1", succeeds, "second")
+	require.Empty(t, g.deploy(next, project.Succeeded).Details)
+	next.files = map[string]string{".gitkeep": ""}
+	require.Regexp(t, `^\[2 of the files in project/site will be deleted`, g.deploy(next, project.Succeeded).Details)
+}
+
+func TestVanishedImageDoesNotFillTheDisk(t *testing.T) {
+	g := deployed(t)
+	g.dropped[g.tags["app:1"]] = true
+	g.space = func() (free, total int64) { return minReserve, 10 << 30 }
+	require.ErrorContains(t, g.ProtectImages(t.Context()), "too little disk space")
+	require.NoDirExists(t, g.state(imagesDir))
+}
+
+func TestUnattendedUpdateLeavesNoDataBehind(t *testing.T) {
+	t.Parallel()
+	p := newPlugin(t, services(`web: {image: "db:1"}`))
+	p.put(p.path("/volumes", project.AnonymousVolume("web", "/var/lib/db"), "rows"), "data")
+	p.file = services(`web: {image: "app:1"}`) // The new image declares no such volume.
+	_, err := p.pull(nightly)
+	require.ErrorContains(t, err, "no service uses the volume")
+	require.Empty(t, p.history)
+	require.True(t, p.report().PullFailed)
+}
+
+func TestComposeCommandSkipsAMigrationUnlessItNamesIt(t *testing.T) {
+	g := deployed(t)
+	for command, want := range map[string]string{
+		"up -d": `"scale":0`, "--profile up run web manage migrate": `"scale":0`, "restart": `"required":false`, "up migrate": "", "logs up": "",
+	} {
+		args, _, err := g.ComposeCommand(strings.Fields(command), io.Discard)
+		require.NoError(t, err)
+		if added := args[6 : len(args)-len(strings.Fields(command))]; want == "" {
+			require.Empty(t, added, command)
+		} else {
+			require.Contains(t, text(added[1]), want, command)
+		}
+	}
+}
+
+func TestReportHasTheNotes(t *testing.T) {
+	p := watchedApplication(t)
+	require.False(t, p.report().RestartRequired)
+	p.put(p.path("/run/reboot-required"), "")
+	p.push("db:1")
+	require.NoError(t, p.ProtectImages(t.Context()))
+	require.True(t, p.report().RestartRequired)
+	require.Equal(t, []string{"db"}, p.report().Newer)
+}

@@ -1,0 +1,50 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/redact"
+)
+
+var colors = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]")
+
+// showLogs adds the last lines of the services that do not work to the log, and those of their health checks.
+func (r *Runner) showLogs(ctx context.Context, w *world, problems []finding, log io.Writer) {
+	const maxBytes = 16 << 10
+	for _, problem := range problems {
+		if problem.Service == "" {
+			continue
+		}
+		var output bytes.Buffer
+		_ = r.docker.Compose(ctx, &output, w.composeArgs("logs", "--no-color", "--tail", "20", "--", problem.Service)...) // The output says why.
+		for _, c := range containersOf(w.service(problem.Service), w.containers) {
+			if health := c.State.Health; health.Status == docker.Unhealthy && len(health.Log) > 0 {
+				fmt.Fprintf(&output, "The health check of %s has printed: %s\n", problem.Service, strings.TrimSpace(health.Log[len(health.Log)-1].Output))
+			}
+		}
+		lines := colors.ReplaceAllString(output.String(), "")
+		fmt.Fprint(log, lines[max(len(lines)-maxBytes, 0):])
+	}
+}
+
+// keepLogs copies the end of a revision's logs to the journal, because Docker deletes a log with its container.
+func (r *Runner) keepLogs(ctx context.Context, v *revision) {
+	const timeout = 5 * time.Second
+	manifest, err := readJSON[struct{ Values []string }](v.file("manifest.json"))
+	if err != nil {
+		return // The variables could not be masked.
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	masked := redact.NewWriter(r.journal, map[string][]byte{"values": []byte(strings.Join(manifest.Values, "\n"))})
+	fmt.Fprintln(masked, "The project is being updated. These are the last lines of its containers:")
+	_ = r.docker.Compose(ctx, masked, v.composeArgs("logs", "--no-color", "--timestamps", "--tail", "50")...) // The output says why.
+	_ = masked.Flush()                                                                                        // The update matters more.
+}

@@ -1,0 +1,159 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+)
+
+var errPluginDied = errors.New("the plugin has died")
+
+// pluginModel connects the real rollout to a guestModel. A second passes whenever its session waits.
+type pluginModel struct {
+	*guestModel
+	// file is the deployed project, and pulled counts the pulls.
+	file    spec
+	pulled  int
+	session *session
+	rollout *rollout.Rollout
+	output  strings.Builder
+	// dieAfter is the number of steps and seconds before the plugin dies, or 0. before runs before each of them.
+	dieAfter    int
+	before      func()
+	backups     int
+	storageDown bool
+}
+
+func newPlugin(t *testing.T, file spec) *pluginModel {
+	p := &pluginModel{guestModel: newGuest(t), file: file, before: func() {}}
+	p.deploy(file, project.Succeeded)
+	p.history = nil
+	return p
+}
+
+// publish moves a tag to an image in which a service runs a command.
+func (p *pluginModel) publish(tag, service, command string) {
+	p.push(tag)
+	p.programs[service+" "+p.pin(tag)] = command
+}
+
+func (p *pluginModel) pin(tag string) string {
+	repository, _, _ := strings.Cut(tag, ":")
+	return repository + "@" + p.tags[tag]
+}
+
+func (p *pluginModel) image(service string) string { return p.container(service).Config.Image }
+
+var nightly = rollout.Options{Watch: 2 * time.Minute, Unattended: true}
+
+func (p *pluginModel) pull(o rollout.Options) (rollout.State, error) {
+	p.pulled++
+	p.file.pull, o.Kind, o.Pull = strconv.Itoa(p.pulled), project.Pull, true
+	return p.roll(p.file.secret(), o)
+}
+
+// night runs the timer's command, and returns its error and its output.
+func (p *pluginModel) night(want rollout.State) string {
+	p.t.Helper()
+	state, err := p.pull(nightly)
+	require.Equal(p.t, want, state, "%v\n%s", err, &p.output)
+	require.Equal(p.t, want == rollout.Updated || want == rollout.Unchanged, err == nil, err)
+	return fmt.Sprintln(err, p.output.String())
+}
+
+func (p *pluginModel) rollBack() (rollout.State, error) {
+	_, archive, err := p.Previous()
+	require.NoError(p.t, err)
+	return p.roll(project.Secret{Archive: archive, Credentials: []byte("{}")}, rollout.Options{Kind: project.Rollback})
+}
+
+func (p *pluginModel) roll(wanted project.Secret, o rollout.Options) (rollout.State, error) {
+	deployed, err := p.readSecret()
+	require.NoError(p.t, err)
+	p.output.Reset()
+	p.session = &session{Runner: p.Runner}
+	p.rollout = &rollout.Rollout{Options: o, Project: p, Deployed: deployed, Wanted: wanted, Routes: []project.Route{{Port: 80}}}
+	limit := p.now.Add(time.Hour)
+	p.sleep = func(context.Context, time.Duration) error {
+		require.True(p.t, p.now.Before(limit), "the rollout does not end:\n%s", &p.output)
+		p.tick()
+		return p.live()
+	}
+	err = p.rollout.Run(p.t.Context())
+	return p.rollout.State, err
+}
+
+func (p *pluginModel) live() error {
+	p.before()
+	if p.dieAfter--; p.dieAfter == 0 {
+		return errPluginDied
+	}
+	return nil
+}
+
+func (p *pluginModel) report() *projectreport.Report {
+	unlock, err := p.tryLock(serviceLock, unix.LOCK_EX)
+	require.NoError(p.t, err)
+	defer unlock()
+	report, _, _ := p.Check(p.t.Context(), "")
+	return report
+}
+
+func (p *pluginModel) Ask(ctx context.Context, q project.Request) (*project.Result, error) {
+	if err := p.live(); err != nil {
+		return nil, err
+	}
+	unlock, err := p.tryLock(serviceLock, unix.LOCK_EX)
+	require.NoError(p.t, err)
+	defer unlock()
+	result := p.session.answer(ctx, &q, &p.output)
+	if p.dieAfter == 0 || p.crashed {
+		p.crashed = false
+		return nil, errPluginDied
+	}
+	return &result, nil
+}
+
+func (p *pluginModel) Build(context.Context) error { return p.live() }
+
+func (p *pluginModel) Review(context.Context, *project.Plan) error { return p.live() }
+
+func (p *pluginModel) BackUp(context.Context) (string, error) {
+	if p.storageDown {
+		return "", errors.New("the storage is down")
+	}
+	p.backups++
+	return fmt.Sprint("backup-", p.backups), p.live()
+}
+
+func (p *pluginModel) Confirm(context.Context) error {
+	err := p.live()
+	if now, _ := p.readSecret(); now.ID() != p.rollout.Deployed.ID() {
+		return errors.New("someone else has deployed")
+	}
+	return err
+}
+
+// Write keeps the count of migrations in an automatic rollback, so that the model fails the test if one runs.
+func (p *pluginModel) Write(_ context.Context, secret project.Secret) error {
+	if err := p.live(); err != nil {
+		return err
+	}
+	if p.deliver(secret); p.rollout.State == rollout.Reverting {
+		p.runs["migrate"] = 1
+	}
+	return nil
+}
+
+func (p *pluginModel) Warn(message string) { fmt.Fprintln(&p.output, message) }

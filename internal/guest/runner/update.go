@@ -1,0 +1,93 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+)
+
+// updateFile is in the directory of a revision, beside its pins. It is written before the Secret, and applies only while the
+// Secret has that revision, so neither a plugin that dies nor a concurrent one can make it wrong.
+const updateFile = "update.json"
+
+// update says how a revision was deployed.
+type update struct {
+	Kind project.Kind `json:"kind,omitempty"`
+	// The remaining fields are empty unless the update rolls back on a failure, or is such a rollback.
+	State projectreport.UpdateState `json:"state,omitempty"`
+	Watch time.Duration             `json:"watch,omitempty"`
+	// Target is the revision to return to, and Backup has its data.
+	Target string `json:"target,omitempty"`
+	Backup string `json:"backup,omitempty"`
+	// Earlier, Stopped and Answers describe the migrations, the services and the routes before the update.
+	Earlier migrations    `json:"earlier,omitempty"`
+	Stopped []string      `json:"stopped,omitempty"`
+	Answers []routeAnswer `json:"answers,omitempty"`
+	// Failure says why the new revision has not passed its watch.
+	Failure projectreport.Findings `json:"failure,omitempty"`
+}
+
+func (v *revision) lastUpdate() update {
+	u, _ := readJSON[update](v.file(updateFile)) // Without the record, nothing is rolled back.
+	return u
+}
+
+func (f files) updateOf(id string) update { return (&revision{dir: f.state(id)}).lastUpdate() }
+
+func (u *update) keepsStopped() bool { return u.Kind == project.Pull || u.Kind == project.Revert }
+
+// startsAll reports whether an attempt also starts the services that the user has stopped.
+func (u *update) startsAll(a *attempt) bool { return a.requested() && !u.keepsStopped() }
+
+// recordUpdate prepares the data for the switch to a staged revision.
+func (r *Runner) recordUpdate(ctx context.Context, q *project.Request) error {
+	v, err := r.revision(q.SecretID.Revision)
+	if errors.Is(err, fs.ErrNotExist) { // The first revision is not staged.
+		return nil
+	} else if err != nil {
+		return err
+	}
+	// The plugin declares these paths before it writes the Secret, and a backup reports a missing one.
+	if err := r.createDirectories(v); err != nil {
+		return err
+	}
+	secret, _ := r.readSecret() // Without a Secret, there is no update to undo.
+	from, u := secret.ID().Revision, update{Kind: q.Kind}
+	if q.Kind == project.Revert || q.Kind == project.Rollback {
+		if err := r.reject(from, v); err != nil {
+			return err
+		}
+	}
+	if q.Kind == project.Pull && from != r.revisionOf(active) { // The Secret has more changes, which have never been applied.
+		u.Kind = project.Deploy
+	}
+	switch target := r.revisionOf(good); {
+	case q.Kind == project.Revert:
+		u = r.updateOf(from)
+		u.Kind, u.State, u.Target = project.Revert, projectreport.RollingBack, ""
+	case q.Watch > 0:
+		w, err := r.look(ctx, false)
+		if err != nil {
+			return err
+		}
+		u.State, u.Watch, u.Earlier, u.Stopped = projectreport.Watching, q.Watch, w.migrations, w.stopped
+		if u.Answers = r.probeAll(ctx, q.Routes); target != "" && target != v.id {
+			u.Target, u.Backup = target, text(r.state(target, "backup"))
+		}
+	case !u.keepsStopped():
+		return r.remove(v.file(updateFile))
+	}
+	return r.writeJSON(v.file(updateFile), u)
+}
+
+// forgetRollback ends the warning about a rollback to the active revision.
+func (f files) forgetRollback() error {
+	if state := f.updateOf(active).State; state != projectreport.RolledBack && state != projectreport.RollbackFailed {
+		return nil
+	}
+	return f.remove(f.state(active, updateFile))
+}
