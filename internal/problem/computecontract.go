@@ -41,7 +41,7 @@ func (s Subject) reported(cc *v1alpha1.ComputeContract, now time.Time) (problems
 	if cc == nil || compute.Departing(cc) || compute.StoppedOrStopping(cc) {
 		return nil
 	}
-	for _, condition := range compute.ReportConditions {
+	for _, condition := range slices.Concat(compute.ReportConditions, compute.ProjectConditions) {
 		p := s.firstMatch(guestRules(fault.Group(condition)), cc.Status.Conditions, now)
 		if safe := fault.WithoutData(condition); p != nil && safe != "" && !compute.DeclaresData(cc) {
 			p.Remedy, p.Command = safe, s.command("ssh NAME")

@@ -142,8 +142,8 @@ func (c *Controller) changed(old, current any) {
 	}
 }
 
-// SecretDelivered schedules a backup of a guest that has received a new version of its Secret.
-func (c *Controller) SecretDelivered(cc *v1alpha1.ComputeContract) {
+// Outdated schedules a backup of a guest that has received a new version of its Secret, or has finished an update.
+func (c *Controller) Outdated(cc *v1alpha1.ComputeContract) {
 	c.reconciler.Outdated(Key{framework.WorkspaceOf(cc), cc.Name})
 }
 

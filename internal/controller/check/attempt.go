@@ -17,6 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -29,6 +30,7 @@ const (
 // Guest is a connection to a guest. [client.Client] documents its methods.
 type Guest interface {
 	ExitCode(ctx context.Context, args []string) (int, error)
+	CheckProject(ctx context.Context) (int, *projectreport.Report, error)
 	DialPort(ctx context.Context, port int) (net.Conn, error)
 	Reporter
 	guestlogin.Conn

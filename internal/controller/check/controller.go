@@ -1,5 +1,6 @@
 // Package check runs the checks of ComputeContracts over SSH, and reports the conditions Healthy and
-// RoutesOpen, and those of the agent's report. It writes nothing else, so a check cannot end a guest.
+// RoutesOpen, and those of the reports of the agent and of a Compose project. It writes nothing else, so a check
+// cannot end a guest.
 //
 // A running guest has a monitor, with one goroutine for each check and each route's
 // port. The reconciler starts and stops monitors, and stores their results. A new monitor has no results,
@@ -33,6 +34,8 @@ type Config struct {
 	Informers *framework.Informers
 	// Guests is the pool that the controllers share.
 	Guests *guestlogin.Guests
+	// ProjectUpdated, if set, is called after an update of a Compose project has ended.
+	ProjectUpdated func(*v1alpha1.ComputeContract)
 }
 
 type key = framework.ContractKey
@@ -57,6 +60,7 @@ func New(config Config) (*Controller, error) {
 		runner: framework.NewRunner[key]("infra_check", 0, clock.RealClock{}),
 	}
 	c.reconciler = NewReconciler(c, monitorsWith(config.Guests, c.runner.Queue.Add, c.ReadReport), clock.RealClock{})
+	c.reconciler.Updated = config.ProjectUpdated
 	return c, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -40,6 +42,8 @@ type Result struct {
 	Verdict Verdict
 	// Failure describes the last failed attempt. It is empty while the check is passing.
 	Failure string
+	// Project is the last report of a Compose project's check, or nil.
+	Project *projectreport.Report
 }
 
 // tally applies a check's thresholds to its attempts.
@@ -52,7 +56,7 @@ func (t *tally) count(check *v1alpha1.Check, err error) {
 	if err == nil {
 		t.successes, t.failures = t.successes+1, 0
 		if t.successes >= check.SuccessThreshold {
-			t.Result = Result{Verdict: Passing}
+			t.Verdict, t.Failure = Passing, ""
 		}
 		return
 	}
@@ -120,7 +124,12 @@ func (m *monitor) runCheck(ctx context.Context, i int, startingSince time.Time) 
 	for next := startingSince.Add(seconds(check.InitialDelaySeconds)); sleepUntil(ctx, next); {
 		began := time.Now()
 		next = began.Add(retryInterval)
-		err := m.attempt(ctx, func(g Guest) error { return Attempt(ctx, g, check) })
+		err := m.attempt(ctx, func(g Guest) error {
+			if isProjectCheck(*check) {
+				g = projectGuest{g, func(report *projectreport.Report) { t.Project = report }}
+			}
+			return Attempt(ctx, g, check)
+		})
 		if ctx.Err() != nil || errors.Is(err, guestlogin.ErrNoCertificate) {
 			continue
 		}
@@ -202,7 +211,7 @@ func (m *monitor) takeReportTurn() bool {
 func (m *monitor) publish(slot *Result, r Result) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if *slot != r {
+	if !reflect.DeepEqual(*slot, r) {
 		*slot = r
 		m.changed()
 	}

@@ -40,6 +40,8 @@ type Monitors func(ctx context.Context, c *v1alpha1.ComputeContract, startingSin
 // Reconciler stores the results of checks. It may reconcile different keys concurrently.
 type Reconciler struct {
 	Environment
+	// Updated, if set, is called after an update of a Compose project has ended.
+	Updated  func(*v1alpha1.ComputeContract)
 	monitors Monitors
 	clock    clock.PassiveClock
 	memories sync.Map // key → *memory, which only the key's reconcile uses
@@ -62,6 +64,9 @@ type memory struct {
 	interrupted  bool
 	writtenAt    time.Time
 	messageDelay time.Duration
+	// reported is true once a Compose project has sent a report, and updatedAt is the end of its last update.
+	reported  bool
+	updatedAt time.Time
 }
 
 func (m *memory) stopMonitor() {
@@ -131,6 +136,7 @@ func startingSince(c *v1alpha1.ComputeContract) time.Time {
 func (r *Reconciler) report(ctx context.Context, m *memory, stored, next *v1alpha1.ComputeContract) (requeueAt time.Time, err error) {
 	checks, ports := m.monitor.Results()
 	reportChecks(next, checks, m.requested)
+	r.reportProject(m, next, checks)
 	reportPorts(next, m.plan.ports, ports)
 	was := meta.FindStatusCondition(stored.Status.Conditions, v1alpha1.ConditionHealthy)
 	is := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionHealthy)

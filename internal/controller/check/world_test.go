@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -39,6 +40,8 @@ type world struct {
 	// report is nil if the agent is from an earlier release.
 	report      *guest.Report
 	reportReads int
+	// project is nil if the runner is from an earlier release.
+	project *projectreport.Report
 }
 
 // simulate runs a test with a guest that has one exec check with the default settings.
@@ -154,6 +157,12 @@ func (s *session) ExitCode(ctx context.Context, _ []string) (int, error) {
 		<-ctx.Done()
 	}
 	return code, ctx.Err()
+}
+
+func (s *session) CheckProject(context.Context) (int, *projectreport.Report, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.exitCode, s.project, nil
 }
 
 func (s *session) DialPort(context.Context, int) (net.Conn, error) {

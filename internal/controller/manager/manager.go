@@ -156,10 +156,14 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets, Informers: informers, Guests: &m.guests, OwnShortage: m.ownShortage,
 		})
 		add(m.Requester, err)
-		checks, err := check.New(check.Config{Contracts: contracts, Workspaces: c.Workspaces, Informers: informers, Guests: &m.guests})
+		var backups *backup.Controller
+		checks, err := check.New(check.Config{
+			Contracts: contracts, Workspaces: c.Workspaces, Informers: informers, Guests: &m.guests,
+			ProjectUpdated: func(cc *v1alpha1.ComputeContract) { backups.Outdated(cc) },
+		})
 		add(checks, err)
 		// The backup controller keeps its own number of workers, because each worker holds a transfer's buffers.
-		backups, err := backup.New(backup.Config{
+		backups, err = backup.New(backup.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets, Informers: informers, Guests: &m.guests,
 			Directory: c.Backups.Dir, S3Config: c.Backups.S3Config, WorkspaceMaxBytes: c.Backups.WorkspaceMaxBytes, AllowPrivateStorage: c.Backups.AllowPrivate,
 			ReadReport: func(ctx context.Context, cc *v1alpha1.ComputeContract, conn *client.Client) {
@@ -169,7 +173,7 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 		add(backups, err)
 		add(delivery.New(delivery.Config{
 			Contracts: contracts, Workspaces: c.Workspaces, Informers: informers, Guests: &m.guests, Secrets: c.Secrets, Bidders: m.Requester.Bidders,
-			SecretDelivered: backups.SecretDelivered,
+			SecretDelivered: backups.Outdated,
 		}))
 	}
 	if b := c.Backups; c.KCP != nil && cmp.Or(b.Dir, b.S3Config) != "" && b.WorkspaceMaxBytes == 0 {

@@ -48,7 +48,7 @@ var harmlessDataReasons = []string{
 // Rules is the table, in the order of priority. For each effect, the first rule that has it and selects a condition applies.
 var Rules = slices.Concat(hostRules, serviceRules,
 	deliveryRules(v1alpha1.ConditionConnectionsCurrent), deliveryRules(v1alpha1.ConditionKeysCurrent), deliveryRules(v1alpha1.ConditionSecretCurrent),
-	checkRules, reportRules, otherRules)
+	checkRules, reportRules, projectRules, otherRules)
 
 // A power request comes before a stop, because it may be the remedy for that stop.
 var hostRules = []Rule{{

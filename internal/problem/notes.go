@@ -1,0 +1,38 @@
+package problem
+
+import (
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+// Note is the severity of what is worth knowing, but is no problem.
+const Note Severity = "note"
+
+var noteRules = []rule{
+	{condition: fault.ConditionImagesCurrent, reason: fault.ReasonNewerImages, severity: Note, remedy: "Update the project", command: "deploy NAME --pull --rollback-on-failure"},
+	{condition: fault.ConditionImagesCurrent, reason: fault.ReasonImagesSkipped, severity: Note,
+		remedy: "Wait for corrected images, or try these again", command: "deploy NAME --pull --retry --rollback-on-failure"},
+	{condition: fault.ConditionRestartRequired, status: isTrue, severity: Note, remedy: "Restart the guest", command: "restart NAME"},
+}
+
+// Notes returns what only the status commands show. A note changes no exit code, and is never notified.
+func Notes(w *Workspace, now time.Time) (notes []Problem) {
+	for _, d := range w.Deployments {
+		for _, g := range d.Guests(w.Contracts) {
+			if g.Current == nil || compute.Departing(g.Current) || compute.StoppedOrStopping(g.Current) {
+				continue
+			}
+			s := Subject{d.GuestName(g.Contract, false), d.Kind.Name, d.Name, g.Contract}
+			for _, r := range noteRules {
+				if note := s.firstMatch([]rule{r}, g.Current.Status.Conditions, now); note != nil {
+					note.Message = printable.Truncate(printable.Line(note.Message), maxMessage)
+					notes = append(notes, *note)
+				}
+			}
+		}
+	}
+	return notes
+}

@@ -1,0 +1,40 @@
+package problem
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+)
+
+func TestProjectsReportGivesProblemsAndNotes(t *testing.T) {
+	w, _, cc := runningGuest()
+	summary := func(list []Problem) (text string) {
+		for _, p := range list {
+			text += fmt.Sprint(p.Severity, " ", p.Reason, " ", p.Command[0])
+		}
+		return text
+	}
+	for _, c := range []struct {
+		report        projectreport.Report
+		after         time.Duration
+		problem, note string
+	}{
+		{report: projectreport.Report{Update: projectreport.Watching}},
+		{report: projectreport.Report{Update: projectreport.Watching}, after: time.Hour, problem: "warning UpdateUnconfirmed deploy"},
+		{report: projectreport.Report{Update: projectreport.RolledBack, Skipped: []string{"db"}}, problem: "warning UpdateRolledBack exec", note: "note ImagesSkipped deploy"},
+		{report: projectreport.Report{Update: projectreport.RollbackFailed}, problem: "critical RollbackFailed compose"},
+		{report: projectreport.Report{PullFailed: true}, problem: "warning PullFailed deploy"},
+		{report: projectreport.Report{Newer: []string{"db"}}, note: "note NewerImages deploy"},
+		{report: projectreport.Report{RestartRequired: true}, note: "note RestartRequired restart"},
+	} {
+		compute.ApplyProjectReport(cc, &c.report)
+		at := time.Now().Add(c.after)
+		require.Equal(t, c.problem, summary(List(w, at)))
+		require.Equal(t, c.note, summary(Notes(w, at)))
+	}
+}
