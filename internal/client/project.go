@@ -108,7 +108,7 @@ func (c *Client) WriteProjectSecret(ctx context.Context, p *Project, data map[st
 	}
 	err = request.Param("fieldManager", "kubectl-infra").SetHeader("Content-Type", "application/json").Body(body).Do(ctx).Error()
 	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
-		return errors.New("nothing was changed, because someone else has just deployed this project: run the command again")
+		return errDeployedMeanwhile
 	}
 	return err
 }
@@ -116,9 +116,25 @@ func (c *Client) WriteProjectSecret(ctx context.Context, p *Project, data map[st
 // ErrMoving means that a project cannot be updated now.
 var ErrMoving = errors.New("the project is moving to a new guest")
 
+// ErrSkipped means that an unattended update has left a project alone.
+var ErrSkipped = errors.New("the project is stopped, is moving or has no guest yet, so it is not updated")
+
+var (
+	errStopped           = errors.New("stopped")
+	errDeployedMeanwhile = errors.New("someone else has just deployed this project: run the command again")
+)
+
 // CheckUpdate returns an error if the project cannot be updated in place now. It returns the guest that
 // serves the project, or nil if the first guest has not started yet.
 func (c *Client) CheckUpdate(ctx context.Context, g DeclaredGuest) (*v1alpha1.ComputeContract, error) {
+	guest, err := c.updatableGuest(ctx, g)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was changed: %w", err)
+	}
+	return guest, nil
+}
+
+func (c *Client) updatableGuest(ctx context.Context, g DeclaredGuest) (*v1alpha1.ComputeContract, error) {
 	p, err := c.declaredPair(ctx, g)
 	if err != nil {
 		return nil, err
@@ -129,7 +145,7 @@ func (c *Client) CheckUpdate(ctx context.Context, g DeclaredGuest) (*v1alpha1.Co
 	case p.next != nil:
 		err = fmt.Errorf("%w: wait for the move, or run kubectl infra move %s --abort", ErrMoving, g.Deployment.Name)
 	case p.spec.PowerState == v1alpha1.PowerStopped:
-		err = fmt.Errorf("%s is stopped: run kubectl infra start %[1]s", g.Deployment.Name)
+		err = fmt.Errorf("%s is %w: run kubectl infra start %[1]s", g.Deployment.Name, errStopped)
 	case p.wantsGuest() && EndedError(g.Deployment, g.Contract) == nil && !p.running():
 		return nil, nil
 	case p.running() && compute.Reason(p.current, v1alpha1.ConditionSecretCurrent) == v1alpha1.ReasonNotApproved:
@@ -137,10 +153,7 @@ func (c *Client) CheckUpdate(ctx context.Context, g DeclaredGuest) (*v1alpha1.Co
 	default:
 		err = p.checkBackup()
 	}
-	if err != nil {
-		return nil, fmt.Errorf("nothing was changed: %w", err)
-	}
-	return p.current, nil
+	return p.current, err
 }
 
 // DeliverSecret asks the controller to read a guest's Secret at once. Without that, it does so within 30 seconds.

@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 )
@@ -14,9 +15,13 @@ import (
 // recheckTimeout limits the wait for a controller that is stopped, or too old to know annotation.CheckNow.
 const recheckTimeout = 5 * time.Second
 
-// recheck runs a guest's checks at once if their stored result is not the expected one, and waits for that result.
+// recheck runs a guest's checks at once if their stored result is not that of the runner's check, and waits for that result.
 // It ignores errors, because the checks also run periodically.
-func (c *Client) recheck(ctx context.Context, g DeclaredGuest, expected metav1.ConditionStatus) {
+func (c *Client) recheck(ctx context.Context, g DeclaredGuest, result *project.Result) {
+	expected := metav1.ConditionFalse
+	if result.Outcome == project.Succeeded {
+		expected = metav1.ConditionTrue
+	}
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
 	request := rand.Text()
@@ -25,7 +30,8 @@ func (c *Client) recheck(ctx context.Context, g DeclaredGuest, expected metav1.C
 		if err != nil || !p.running() {
 			return true, err
 		}
-		if stored := compute.Health(p.current); stored == nil || stored.Status == expected {
+		outdated := result.Report != nil && compute.ApplyProjectReport(p.current.DeepCopy(), result.Report)
+		if stored := compute.Health(p.current); stored == nil || stored.Status == expected && !outdated {
 			return true, nil
 		}
 		if p.current.Annotations[annotation.CheckNow] == request {

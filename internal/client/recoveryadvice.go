@@ -7,6 +7,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/problem"
 	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -24,6 +26,17 @@ func (c *Client) KeyNeverExported(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	return response.NeverExported, nil
+}
+
+// BackupsLackSavedKey reports whether a guest's backups use the default password, and the recovery key has never been exported.
+func (c *Client) BackupsLackSavedKey(ctx context.Context, w *problem.Workspace) bool {
+	for _, cc := range w.Contracts {
+		if compute.DeclaresData(cc) && cc.Spec.Backup.SecretRef == nil {
+			never, _ := c.FailFast().KeyNeverExported(ctx) // The list of problems shows an outage.
+			return never
+		}
+	}
+	return false
 }
 
 // RecoveryWarnings says why a guest's backups would not survive the loss of a machine.

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"io"
 
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // Connect runs a shell command in a guest. Closing the stream ends the command. A read fails if the command has.
@@ -30,21 +30,13 @@ var errNoRunner = errors.New("the guest lacks the runner that this plugin requir
 // ErrDisconnected means that a request to the runner has no result.
 var ErrDisconnected = errors.New("the connection to the guest has failed")
 
-// ProjectError is a result of the runner other than a success. Its message can contain the project's variables.
-type ProjectError struct {
-	Outcome project.Outcome
-	Message string
-}
-
-func (e *ProjectError) Error() string { return e.Message }
-
 // runnerSession is a conversation with the runner of a project.
 type runnerSession struct {
 	io.ReadWriteCloser
 	answers *bufio.Scanner
 }
 
-func openRunner(ctx context.Context, connect Connect, g GuestRef) (*runnerSession, error) {
+func openRunner(ctx context.Context, connect Connect, g GuestRef, version int) (*runnerSession, error) {
 	stream, err := connect(ctx, g, project.SessionCommand)
 	if err != nil {
 		return nil, err
@@ -57,7 +49,7 @@ func openRunner(ctx context.Context, connect Connect, g GuestRef) (*runnerSessio
 			break
 		}
 		if err = errNoRunner; greeting.Version != nil {
-			if *greeting.Version >= project.Version {
+			if *greeting.Version >= version {
 				return s, nil
 			}
 			break
@@ -79,7 +71,7 @@ func (s *runnerSession) next() (answer project.Answer, _ error) {
 	return answer, ErrDisconnected
 }
 
-// ask sends a request, and copies its log. If the outcome is no success, the error is a *ProjectError.
+// ask sends a request, and copies its log. If the outcome is no success, it also returns a *rollout.RunnerError.
 func (s *runnerSession) ask(q project.Request, log io.Writer) (*project.Result, error) {
 	q.ID = rand.Text()
 	if err := s.send(q, nil); err != nil {
@@ -109,10 +101,8 @@ func (s *runnerSession) await(id string, log io.Writer) (*project.Result, error)
 		case answer.Request != id:
 		case answer.Result == nil:
 			_, _ = io.WriteString(log, answer.Log) // The update continues without its log.
-		case answer.Result.Outcome != project.Succeeded:
-			return nil, &ProjectError{answer.Result.Outcome, printable.Truncate(answer.Result.Message, 4<<10)}
 		default:
-			return answer.Result, nil
+			return answer.Result, rollout.ErrorOf(answer.Result)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
@@ -35,18 +36,18 @@ func TestOnlyTheAnswersToARequestCount(t *testing.T) {
 	t.Parallel()
 	s, err := openRunner(t.Context(), scriptedRunner(fmt.Sprintf("Welcome\n"+`{"version": %d}`, project.Version), `{"request": "earlier", "result": {"outcome": "Succeeded"}}
 		{"request": "ID", "log": "Starting"}
-		{"request": "ID", "result": {"outcome": "Failed", "message": "it has exited"}}`), nil)
+		{"request": "ID", "result": {"outcome": "Failed", "message": "it has exited"}}`), nil, project.Version)
 	require.NoError(t, err)
 	var log strings.Builder
 	_, err = s.ask(project.Request{Operation: project.Await}, &log)
-	assert.Equal(t, &ProjectError{project.Failed, "it has exited"}, err)
+	assert.Equal(t, &rollout.RunnerError{Outcome: project.Failed, Message: "it has exited"}, err)
 	assert.Equal(t, "Starting", log.String())
 }
 
 func TestRunnerThatIsMissingOrFloodsIsAnError(t *testing.T) {
 	t.Parallel()
-	_, err := openRunner(t.Context(), scriptedRunner(`{"version": 0}`, ""), nil)
+	_, err := openRunner(t.Context(), scriptedRunner(`{"version": 0}`, ""), nil, project.Version)
 	require.ErrorIs(t, err, errNoRunner)
-	_, err = openRunner(t.Context(), scriptedRunner(strings.Repeat("x", maxAnswerBytes), ""), nil)
+	_, err = openRunner(t.Context(), scriptedRunner(strings.Repeat("x", maxAnswerBytes), ""), nil, project.Version)
 	require.ErrorIs(t, err, ErrDisconnected)
 }

@@ -103,7 +103,7 @@ func (p *Project) nameBuild(drafts map[string]*project.Build, service string, wa
 		}
 	}
 	inputs, files := *b, map[string][]string{}
-	inputs.Secrets = nil
+	inputs.Secrets, inputs.Bases = nil, nil
 	for _, key := range append(slices.Collect(maps.Values(b.Contexts)), b.Context) {
 		files[key] = project.Buckets(slices.Values(p.contexts[key].Files))
 	}
@@ -212,7 +212,7 @@ func (p *Project) addContexts(b *project.Build, c *types.ServiceConfig, args typ
 		if builder := p.builderOf(image); builder != "" && builder != c.Name {
 			b.Images[familiarName(image)] = types.ServicePrefix + builder
 		} else {
-			p.baseImages = append(p.baseImages, image)
+			p.baseImages, b.Bases = append(p.baseImages, image), append(b.Bases, image)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Build.AdditionalContexts)) {

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -55,13 +56,15 @@ type Settings struct {
 //	mounts            key, digest or "-" without an upload, and path below root
 //	files/PATH        the uploads
 //	uploads-SERVICE   the keys of the mounts that a service can see
-//	targets-SERVICE   the paths at which it mounts something; absent if its image's volumes stay anonymous
+//	targets-SERVICE   the paths at which it mounts something; absent if it has several containers or volumes_from
 type Bundle struct {
 	archive []byte
 	// running has the services of the active profiles, if Open has read the archive.
 	running []string
 	// pulled has those of them that are not built.
 	pulled []string
+	// repositories has the repository of each of those services.
+	repositories map[string]string
 	manifest
 }
 
@@ -95,6 +98,17 @@ func (p *Project) Mounts(written string) bool { return p.uploads[p.uploadPath(wr
 func (p *Project) Resembles(b *Bundle) bool {
 	kept := sets.New(b.Services...).Intersection(sets.KeySet(p.model.Services)).Len()
 	return kept == len(p.model.Services) || 2*kept > len(b.Services)
+}
+
+// OtherPrograms describes the services whose images have another name than in a bundle, regardless of registry and tag.
+func (p *Project) OtherPrograms(b *Bundle) (changes []string) {
+	for _, s := range p.services {
+		was, is := b.repositories[s.name], reference.FamiliarName(s.image)
+		if was != "" && is != project.BuiltRepository && path.Base(was) != path.Base(is) {
+			changes = append(changes, fmt.Sprintf("%s runs %s instead of %s", s.name, was, is))
+		}
+	}
+	return changes
 }
 
 // LostVariables returns the variables that had a value in an earlier revision, and now have none. It also reports
@@ -236,7 +250,7 @@ func (p *Project) describeServices() (entries []entry) {
 
 // Open reads an archive, which may come from a guest.
 func Open(archive []byte) (*Bundle, error) {
-	b := &Bundle{archive: archive}
+	b := &Bundle{archive: archive, repositories: map[string]string{}}
 	damaged := errors.New("the project's archive is damaged")
 	entries, err := b.entries()
 	if err != nil || len(entries) == 0 || json.Unmarshal(entries[0].content, &b.manifest) != nil {
@@ -247,6 +261,9 @@ func Open(archive []byte) (*Bundle, error) {
 			name, _, _ := strings.Cut(line, " ")
 			if b.running = append(b.running, name); !strings.Contains(line, " "+project.BuiltRepository+" ") {
 				b.pulled = append(b.pulled, name)
+				if fields := strings.Fields(line); len(fields) > 4 {
+					b.repositories[name] = fields[4]
+				}
 			}
 		}
 	}

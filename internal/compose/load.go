@@ -39,6 +39,15 @@ type Options struct {
 // ErrNoFile means that the options name no Compose file, and that there is no default.
 var ErrNoFile = errors.New("there is no compose.yaml in this directory or above it: change to the project's directory, or specify -f FILE")
 
+// SearchesParents reports whether the options select no file, and the current directory has none, so that Load would search its parents.
+func (o *Options) SearchesParents() bool {
+	options, err := cli.NewProjectOptions(o.Files, cli.WithOsEnv, cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv, cli.WithConfigFileEnv)
+	return err == nil && len(options.ConfigPaths) == 0 && !slices.ContainsFunc(cli.DefaultFileNames, func(name string) bool {
+		_, err := os.Lstat(name)
+		return err == nil
+	})
+}
+
 // Project is a Compose project whose paths refer to the guest.
 type Project struct {
 	// Name is the name of the Infra.

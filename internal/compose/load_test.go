@@ -208,3 +208,14 @@ func TestOneShots(t *testing.T) {
 func TestStubsDoNotChange(t *testing.T) {
 	assert.Equal(t, "6716809557e865e3", guestproject.Digest([]byte(Prepare + UserData))[:16])
 }
+
+func TestSearchesParentsOnlyWithoutAFileOfItsOwn(t *testing.T) {
+	for name, want := range map[string]bool{"../compose.yaml": true, "docker-compose.yml": false} {
+		dir := filepath.Join(t.TempDir(), "bin")
+		require.NoError(t, os.Mkdir(dir, 0o700))
+		t.Chdir(dir)
+		require.NoError(t, os.WriteFile(name, nil, 0o600))
+		require.Equal(t, want, new(Options).SearchesParents())
+		require.False(t, (&Options{Files: []string{name}}).SearchesParents())
+	}
+}

@@ -23,8 +23,8 @@ type service struct {
 	replicas int
 	image    reference.Named
 	platform string
-	// targets are the paths at which the service mounts something. It is nil if the volumes of the service's
-	// image must stay anonymous.
+	// targets are the paths at which the service mounts something. It is nil if the service has several containers,
+	// or if only the runner knows which volumes it inherits.
 	targets []string
 	// uploads are the paths below root that the service mounts.
 	uploads []string

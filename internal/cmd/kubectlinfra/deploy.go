@@ -4,12 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,12 +15,16 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
+
+// defaultWatch is the value of --rollback-on-failure without a duration.
+const defaultWatch = 2 * time.Minute
 
 // deployOptions contains the flags of `kubectl infra deploy`.
 type deployOptions struct {
@@ -33,6 +34,7 @@ type deployOptions struct {
 	registryAuth                          string
 	skipped                               []string
 	pull, build, rollback, yes, stopFirst bool
+	rollout                               rollout.Options
 }
 
 // newDeploy returns `kubectl infra deploy`.
@@ -49,7 +51,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 			"If a flag for the guest, the profiles, the builds, the registry or the mounts is omitted, it keeps its value. A new size, host or port moves the project " +
 			"to a new guest after the update.\n\nIf you press Ctrl-C or --timeout expires, an update that has begun continues.",
 		Example: "  kubectl infra deploy\n  kubectl infra deploy blog -f compose.yaml -f compose.prod.yaml --env-file prod.env --memory 2Gi\n" +
-			"  kubectl infra deploy --pull\n  kubectl infra deploy blog --rollback\n  kubectl infra deploy staging --from blog@latest\n" +
+			"  kubectl infra deploy --pull --rollback-on-failure\n  kubectl infra deploy blog --rollback\n  kubectl infra deploy staging --from blog@latest\n" +
 			"  kubectl infra deploy --dry-run -o yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.validate(cmd, args); err != nil {
@@ -77,7 +79,14 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringVar(&o.registryAuth, "registry-auth", "", `Docker's config.json with the passwords for private images. "" removes the passwords.`)
 	flags.StringArrayVar(&o.skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
 	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, including those of base images, and pin the images that it now names. "+
-		"Without a Compose file, this uses the deployed project, and builds nothing.")
+		"With NAME, and without a Compose file in the current directory, this uses the deployed project, and builds nothing.")
+	flags.BoolVar(&o.rollout.Retry, "retry", false, "With --pull, also use the images of an update that was rolled back.")
+	flags.DurationVar(&o.rollout.Watch, "rollback-on-failure", 0, "Watch an update for this long after its migrations. If it fails, "+
+		"return to the project that ran before, with the present data, and exit with 1.")
+	flags.Lookup("rollback-on-failure").NoOptDefVal = defaultWatch.String()
+	flags.BoolVar(&o.rollout.Unattended, "unattended", false, "Update only the images of the deployed project, as a timer should. This implies --pull, "+
+		"--rollback-on-failure and --yes, reads no Compose file, and skips a project that is unhealthy, stopped or moving.")
+	flags.BoolVar(&o.rollout.SkipBackup, "skip-backup", false, "Update the project without taking a backup first.")
 	flags.BoolVar(&o.build, "build", false, "Build every service that has a build, even if its image names a registry.")
 	flags.BoolVar(&o.rollback, "rollback", false, "Return to the last project that worked, with its images.")
 	o.addPlacementFlags(flags)
@@ -97,7 +106,10 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 }
 
 func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
+	isDuration := func(arg string) bool { _, err := time.ParseDuration(arg); return err == nil }
 	switch {
+	case o.rollout.Watch == defaultWatch && slices.ContainsFunc(args, isDuration):
+		return usage(cmd, "an argument in %q is a duration: write it as in --rollback-on-failure=5m", args)
 	case len(args) > 1:
 		return usage(cmd, "specify at most one name, got %q: name files with -f", args)
 	case len(args) == 1 && (len(validation.IsDNS1123Label(args[0])) > 0):
@@ -107,12 +119,38 @@ func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
 	case len(args) == 1:
 		o.Name = args[0]
 	}
-	for _, name := range []string{"pull", "build", "from", "skip-mount"} {
+	for _, name := range []string{"pull", "build", "from", "skip-mount", "rollback-on-failure", "unattended"} {
 		if o.rollback && cmd.Flags().Changed(name) {
 			return usage(cmd, "--rollback cannot be combined with --%s", name)
 		}
 	}
-	return o.checkTimeout(cmd)
+	return cmp.Or(o.checkTimeout(cmd), o.completeRollout(cmd))
+}
+
+// completeRollout checks the flags of an update, and applies those that --unattended implies.
+func (o *deployOptions) completeRollout(cmd *cobra.Command) error {
+	r := &o.rollout
+	if cmd.Flags().Changed("rollback-on-failure") && r.Watch <= 0 {
+		return usage(cmd, "--rollback-on-failure must be positive, got %s", r.Watch)
+	}
+	if r.Unattended {
+		o.pull, o.yes, r.Watch = true, true, cmp.Or(r.Watch, defaultWatch)
+	}
+	if r.Kind, r.Pull = project.Deploy, o.pull; o.rollback {
+		r.Kind = project.Rollback
+	}
+	if !cmd.Flags().Changed("timeout") {
+		o.timeout += r.Watch
+	}
+	switch {
+	case r.Unattended && (o.Name == "" || len(o.Files) > 0):
+		return usage(cmd, "--unattended reads no Compose file: specify the project's name, and omit --file")
+	case r.Retry && !o.pull:
+		return usage(cmd, "--retry requires --pull")
+	case r.Watch >= o.timeout:
+		return usage(cmd, "--timeout is %s, which leaves no time for a rollback after a watch of %s: raise it", o.timeout, r.Watch)
+	}
+	return nil
 }
 
 // deployRun is one run of `kubectl infra deploy`.
@@ -183,6 +221,12 @@ func (r *deployRun) load(ctx context.Context) (err error) {
 	if r.rollback && r.Name != "" {
 		return r.connect(ctx) // The local files may be broken or absent.
 	}
+	if r.rollout.Unattended || r.pull && r.Name != "" && r.SearchesParents() { // A parent directory can have any project.
+		if err := r.connect(ctx); err != nil || r.stored.Infra != nil && r.deployed != nil {
+			return err
+		}
+		return fmt.Errorf("the project %s has not been deployed, or its Secret is missing: check the name with kubectl infra list, or deploy it from its directory", r.Name)
+	}
 	o := r.Options
 	if r.cmd.Flags().Changed("build") {
 		o.Build = &r.build
@@ -201,11 +245,6 @@ func (r *deployRun) load(ctx context.Context) (err error) {
 		return nil
 	case r.rollback:
 		return fmt.Errorf("specify the project's name, as in kubectl infra deploy NAME --rollback: %w", err)
-	case errors.Is(err, compose.ErrNoFile) && r.pull && r.Name != "":
-		if err := r.connect(ctx); err != nil || r.stored.Infra != nil && r.deployed != nil {
-			return err
-		}
-		return fmt.Errorf("the project %s has not been deployed, and %w", r.Name, compose.ErrNoFile)
 	case err != nil:
 		return err
 	}
@@ -248,99 +287,4 @@ func (r *deployRun) connect(ctx context.Context) error {
 		return r.askToContinue(ctx, "the project keeps its guest and its data")
 	}
 	return nil
-}
-
-// pack determines the data of the Secret.
-func (r *deployRun) pack(ctx context.Context) error {
-	for _, name := range []string{"registry-auth", "build", "skip-mount", "profile", "env-file"} {
-		if r.project == nil && !r.rollback && r.cmd.Flags().Changed(name) {
-			return fmt.Errorf("--%s requires the project's files, but %w", name, compose.ErrNoFile)
-		}
-	}
-	credentials := r.credentials
-	if r.cmd.Flags().Changed("registry-auth") {
-		var err error
-		if credentials, err = r.readCredentials(ctx); err != nil {
-			return fmt.Errorf("--registry-auth %q: %w", r.registryAuth, err)
-		}
-	}
-	bundle, err := r.bundle(ctx)
-	if err != nil {
-		return err
-	}
-	r.update.Secret = bundle.Secret(credentials)
-	if !r.pull {
-		return nil
-	}
-	if r.project == nil && bundle.Builds() {
-		r.warn("the built images keep their base images, because a build requires the project's directory")
-	}
-	r.update.OnlyPull = r.stored.Has(r.update.Secret)
-	if bundle, err = bundle.WithPull(rand.Text()); err != nil {
-		return err
-	}
-	r.update.Secret = bundle.Secret(credentials)
-	return nil
-}
-
-// bundle returns the revision to deploy, with the pins of the deployed one.
-func (r *deployRun) bundle(ctx context.Context) (*compose.Bundle, error) {
-	if r.rollback {
-		archive, backup, err := r.update.Previous(ctx)
-		if err != nil {
-			return nil, err
-		}
-		r.backupToRestore = backup
-		return compose.Open(archive)
-	}
-	if r.project == nil {
-		return r.deployed, nil
-	}
-	var settings compose.Settings
-	if r.deployed != nil {
-		if err := r.checkSuccessor(r.deployed); err != nil {
-			return nil, err
-		}
-		settings = r.deployed.Settings
-	}
-	if r.cmd.Flags().Changed("skip-mount") {
-		settings.Skipped = slices.DeleteFunc(r.skipped, func(path string) bool { return path == "" })
-		if i := slices.IndexFunc(settings.Skipped, func(path string) bool { return !r.project.Mounts(path) }); i >= 0 {
-			return nil, fmt.Errorf("--skip-mount %q: the project uploads no such path: write it as the Compose file does", settings.Skipped[i])
-		}
-	}
-	return r.project.Bundle(settings)
-}
-
-// checkSuccessor refuses a project that would probably replace the deployed one by mistake.
-func (r *deployRun) checkSuccessor(old *compose.Bundle) error {
-	list := func(names []string) string {
-		return printable.Line(printable.Truncate(strings.Join(names, ", "), 1000))
-	}
-	switch lost, all := r.project.LostVariables(old); {
-	case r.cmd.Flags().NArg() == 0 && !r.project.Resembles(old): // Many projects are in a directory with a name such as docker.
-		return fmt.Errorf("the project %s has other services (%s): choose a new name with kubectl infra deploy NAME, "+
-			"or replace them with kubectl infra deploy %[1]s", r.Name, list(old.Services))
-	case all && len(r.EnvFiles) == 0:
-		return fmt.Errorf("the deployed project has values for %s, which are not set now: restore .env, or to do without them, pass an empty file to --env-file",
-			list(lost))
-	case len(lost) > 0:
-		r.losesVariables = true
-		r.warn("the deployed project has values for %s, which now have none, so their defaults apply", list(lost))
-	}
-	return nil
-}
-
-func (r *deployRun) readCredentials(ctx context.Context) (none project.Credentials, _ error) {
-	switch {
-	case r.registryAuth == "":
-		return none, nil
-	case r.project == nil:
-		return none, errors.New("it cannot be combined with --rollback")
-	}
-	config, err := os.ReadFile(r.registryAuth)
-	if err != nil {
-		return none, err
-	}
-	return r.project.Credentials(ctx, config)
 }

@@ -77,6 +77,12 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	write("web: {image: caddy}")
 	version := k.Run(t, "get", "secret/blog-compose", "-o", "jsonpath={.metadata.resourceVersion}")
 	p.refuses(t, "nothing was changed: blog is stopped", deploy)
+	p.refuses(t, "web runs nginx instead of caddy", deploy+" blog --pull")
+	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run")...).err, "these files replace it")
+	skipped := p.do(t.Context(), "deploy", "blog", "--unattended")
+	require.Zero(t, skipped.code, skipped.err)
+	require.Contains(t, skipped.out, "blog skipped")
+	p.refuses(t, "the project shop has not been deployed", "deploy shop --unattended")
 	write("other: {image: caddy}")
 	p.refuses(t, "the project blog has other services (web)", deploy)
 	require.Equal(t, version, k.Run(t, "get", "secret/blog-compose", "-o", "jsonpath={.metadata.resourceVersion}"))
@@ -85,4 +91,16 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	p.refuses(t, "infra plain exists, but is not a Compose project", deploy+" plain")
 	k.Run(t, "create", "secret", "generic", "taken-compose")
 	p.refuses(t, "the Secret default/taken-compose exists", deploy+" taken")
+}
+
+func TestComposeWarnsOfCommandsThatDifferInAGuest(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]string{
+		"down -v": "backup blog", "--profile all down --volumes": "backup blog", "down -vt 1": "backup blog", "cp db:/dump .": "scp blog:", "up -dV": "volume rm",
+		"down --remove-orphans": "^$", "exec db cp -v a b": "^$", "cp db:/dump -": "^$",
+	} {
+		var messages strings.Builder
+		require.NoError(t, Streams{Err: &messages}.guardCompose(t.Context(), "blog", strings.Fields(command)))
+		require.Regexp(t, want, messages.String(), command)
+	}
 }

@@ -77,6 +77,10 @@ func (r *deployRun) newInfra(ctx context.Context, guest client.GuestOptions, por
 		}
 		o.DataPaths = source.Deployment.Declared(source.Contract).Data.Paths
 	}
+	if o.From != nil {
+		r.warn("the copy has the original's data and can reach the internet, so it may send the same mail and call the same webhooks; "+
+			"if you have not switched those off, for example with --env-file, run kubectl infra stop %s", r.args())
+	}
 	o.DataPaths = r.project.DataPaths(o.DataPaths)
 	d, err := client.LastingDeployment(o)
 	if err == nil {

@@ -2,6 +2,7 @@ package kubectlinfra
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -26,10 +27,16 @@ func (r *deployRun) review(ctx context.Context, plan *project.Plan) error {
 	for _, change := range plan.Changes[:min(len(plan.Changes), maxPlanLines)] {
 		fmt.Fprintln(r.hints(), " ", planLine(describeChange(change)))
 	}
+	for _, detail := range plan.Details[:min(len(plan.Details), maxPlanLines)] {
+		fmt.Fprintln(r.hints(), " ", planLine(detail))
+	}
 	for _, warnings := range [][]string{plan.Warnings, plan.LeftBehind} {
 		for _, warning := range warnings[:min(len(warnings), maxPlanLines)] {
 			r.warn("%s", planLine(warning))
 		}
+	}
+	if len(plan.LeftBehind) > 0 && r.pull && r.dryRun == dryRunNone && !r.yes && !prompt.IsTerminal(r.In) {
+		return errors.New("the pull would leave data behind: to accept that, deploy with --pull --yes")
 	}
 	if len(plan.LeftBehind) == 0 && !r.losesVariables || r.yes || r.dryRun != dryRunNone || !prompt.IsTerminal(r.In) {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
@@ -32,8 +33,15 @@ func (r *deployRun) newUpdate() *client.ProjectUpdate {
 	}
 	return &client.ProjectUpdate{
 		Client: r.client, Options: r.options, Project: r.stored, Connect: connectWithSSH(r.client, r.log),
-		Log: r.log, Review: r.review, AwaitFirstGuest: r.awaitFirstGuest,
+		Log: r.log, Review: r.review, AwaitFirstGuest: r.awaitFirstGuest, Complete: r.complete, Rollout: rollout.Rollout{Options: r.rollout},
 	}
+}
+
+// complete also masks the Secret's variables in the log, because a rollback can bring back earlier ones.
+func (r *deployRun) complete(part map[string][]byte) (map[string][]byte, error) {
+	data, err := compose.CompleteSecret(part)
+	r.log.Add(compose.Values(data))
+	return data, err
 }
 
 // apply creates or updates the project, and waits until it works.
@@ -44,13 +52,16 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 	} else if err = r.checkHosts(ctx, wanted.Spec.Contracts[0].BidderDIDs); err == nil {
 		d, err = r.update.Create(ctx, wanted)
 	}
-	if err != nil {
+	if errors.Is(err, client.ErrSkipped) {
+		_, err = fmt.Fprintf(r.Out, "%s skipped: %v\n", wanted.Target, err)
+		return err
+	} else if err != nil {
 		return r.withRestoreAdvice(r.explain(ctx, err))
 	}
 	if err := r.log.Flush(); err != nil {
 		return err
 	}
-	r.printOutcome(d, r.stored.Has(r.update.Secret), r.update.Applied)
+	r.printOutcome(d, r.stored.Has(r.update.Secret), r.update.Rollout.Applied && r.update.Rollout.State != rollout.Unchanged)
 	g := client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}
 	for _, warning := range r.options.Contracts.PortWarnings(ctx, g, d.Spec.Routes...) {
 		r.warn("%s", warning)
@@ -90,24 +101,40 @@ func (w *boundedWriter) Write(p []byte) (int, error) {
 func (r *deployRun) explain(ctx context.Context, err error) error {
 	_ = r.log.Flush() // The update's error matters more.
 	fmt.Fprint(r.Err, r.heldLog.String())
-	failure, answered := errors.AsType[*client.ProjectError](err)
-	if errors.Is(err, client.ErrDisconnected) && r.update.Applied {
+	failure, answered := errors.AsType[*rollout.RunnerError](err)
+	state := r.update.Rollout.State
+	if state == rollout.Reverting {
+		err = fmt.Errorf("the update has failed, and was not rolled back: %w", err)
+	}
+	if errors.Is(err, client.ErrDisconnected) && r.update.Rollout.Applied {
 		return fmt.Errorf("%w; to find the result, run the command again", err)
 	} else if !answered {
 		return err
 	}
 	var masked strings.Builder
 	mask := redact.NewWriter(&masked, compose.Values(r.update.Secret))
+	if r.stored.Secret != nil {
+		mask.Add(compose.Values(r.stored.Secret.Data))
+	}
 	fmt.Fprint(mask, err.Error())
 	_ = mask.Flush() // A builder accepts every write.
 	message := printable.Line(masked.String())
 
 	advice := "Correct the project, and deploy it again."
-	if r.update.CanRollBack && !r.rollback {
+	if r.update.Rollout.CanRollBack && !r.rollback {
 		advice = "Correct the project and deploy it again, or run: kubectl infra deploy " + r.args() + " --rollback"
 	}
+	if backup := r.update.Rollout.Backup; v1alpha1.IsBackupID(backup) && (state == rollout.RolledBack || state == rollout.RollbackFailed) {
+		r.backupToRestore = backup
+	}
 	switch {
-	case !r.update.Applied:
+	case state == rollout.RolledBack:
+		return fmt.Errorf("the update was rolled back, and the project that ran before works again; in the update, %s", message)
+	case state == rollout.RollbackFailed:
+		return fmt.Errorf("the update was rolled back, but the project that ran before does not work either: %s", message)
+	case state == rollout.Unhealthy:
+		return fmt.Errorf("%s\nThe project does not work. For the remedy, run: kubectl infra status %s", message, r.args())
+	case !r.update.Rollout.Applied || state == rollout.Reverting:
 		return errors.New(message)
 	case failure.Outcome == project.Refused:
 		return fmt.Errorf("the guest has changed no container: %s\n%s", message, advice)
@@ -143,7 +170,7 @@ func (r *deployRun) restoreAdvice() string {
 
 // withRestoreAdvice extends the error of a rollback, which fails if the old project cannot read the migrated data.
 func (r *deployRun) withRestoreAdvice(err error) error {
-	if r.backupToRestore == "" || !r.update.Applied {
+	if r.backupToRestore == "" || !r.update.Rollout.Applied {
 		return err
 	}
 	return fmt.Errorf("%w\n%s", err, r.restoreAdvice())

@@ -24,6 +24,8 @@ type statusOptions struct {
 	Streams
 	output  string
 	dismiss bool
+	// notes is a result of run.
+	notes []problem.Problem
 }
 
 // newStatus returns `kubectl infra status`.
@@ -34,7 +36,8 @@ func newStatus(f *factory, s Streams) *cobra.Command {
 		SuggestFor: []string{"info"},
 		Short:      "Show what needs attention",
 		Long: "Show the problems of your guests, accounts and offers, each with its deadline and a remedy. With names, show only the " +
-			"problems of those guests, and ask them whether they have run out of disk space or memory. The exit code is 1 if there is a problem.\n\n" +
+			"problems of those guests, and ask them whether they have run out of disk space or memory. The exit code is 1 if there is a problem. " +
+			"Notes, such as one about newer images, do not change it.\n\n" +
 			"A guest that was lost with some of its data stays a problem for seven days, or until you dismiss the loss.",
 		Example: "  kubectl infra status\n  kubectl infra status db -o json\n  kubectl infra status db --dismiss",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -111,6 +114,10 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 		}
 	}
 	problems := o.selected(w, subjects)
+	o.notes = slices.DeleteFunc(problem.Notes(w, o.Clock.Now()), func(p problem.Problem) bool { return len(subjects) > 0 && !slices.ContainsFunc(subjects, p.Concerns) })
+	if contracts, err := f.contracts(c); err == nil && contracts.BackupsLackSavedKey(ctx, w) {
+		fmt.Fprintln(o.Err, "Warning: "+client.ExportKeyAdvice)
+	}
 	if len(problems) == 0 && o.output == "" {
 		for _, line := range w.InTransition(subjects) {
 			fmt.Fprintln(o.Err, line)
@@ -164,9 +171,12 @@ func (o *statusOptions) dismissLosses(ctx context.Context, c *client.Client, w *
 
 func (o *statusOptions) print(problems []problem.Problem, flags string) error {
 	if o.output != "" {
-		return o.encode(map[string]any{"items": problems}, o.output)
+		return o.encode(struct {
+			Items []problem.Problem `json:"items"`
+			Notes []problem.Problem `json:"notes,omitempty"`
+		}{problems, o.notes}, o.output)
 	}
-	for _, p := range problems {
+	for _, p := range slices.Concat(problems, o.notes) {
 		fmt.Fprintf(o.hints(), "%s\n\n", p.Text("kubectl infra", flags))
 	}
 	_, err := fmt.Fprintln(o.Out, problem.Summary(len(problems)))

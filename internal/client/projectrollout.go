@@ -1,0 +1,122 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// updateInPlace runs the rollout, and waits until the guest's status shows its result.
+func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.ComputeContract, wanted *v1alpha1.Contract) (*Deployment, error) {
+	p, r := &liveProject{ProjectUpdate: u, stored: *u.Project, guest: guest, paths: wanted.Data.Paths}, &u.Rollout
+	if r.Project, r.Wanted = p, project.SecretOf(u.Secret); u.Project.Secret != nil {
+		p.deployed = u.Project.Secret.Data
+	}
+	r.Deployed = project.SecretOf(p.deployed)
+	for _, route := range u.Project.Infra.Spec.Routes {
+		if route.Contract == GuestContract {
+			r.Routes = append(r.Routes, project.Route{Host: route.Host, Port: int(route.Port)})
+		}
+	}
+	err := r.Run(ctx)
+	u.publish(ctx, p.stored.Guest())
+	switch {
+	case r.State == rollout.Unchanged:
+		if r.Kind == project.Pull {
+			u.Secret = p.deployed
+		}
+		err = p.save(ctx, u.Secret)
+	case err != nil && !r.Applied && r.State != rollout.Switching:
+		err = fmt.Errorf("nothing was changed: %w", err)
+	}
+	return p.stored.Infra, err
+}
+
+// publish waits until the guest's status shows what the runner reports.
+func (u *ProjectUpdate) publish(ctx context.Context, g DeclaredGuest) {
+	if u.runner == nil {
+		return
+	}
+	if result, _ := u.runner.ask(project.Request{Operation: project.Check}, io.Discard); result != nil {
+		u.Options.Contracts.recheck(ctx, g, result)
+	}
+}
+
+// liveProject implements rollout.Project.
+type liveProject struct {
+	*ProjectUpdate
+	// stored has the objects as they were last read, and deployed has the data that the Secret must still have.
+	stored   Project
+	deployed map[string][]byte
+	guest    *v1alpha1.ComputeContract
+	paths    []string
+}
+
+func (p *liveProject) Ask(ctx context.Context, q project.Request) (*project.Result, error) {
+	result, err := p.ask(ctx, p.stored.Guest(), q)
+	if result == nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+func (p *liveProject) Build(ctx context.Context) error { return p.build(ctx, p.stored.Guest()) }
+
+func (p *liveProject) Review(ctx context.Context, plan *project.Plan) error {
+	return p.ProjectUpdate.Review(ctx, plan)
+}
+
+func (p *liveProject) BackUp(ctx context.Context) (string, error) {
+	return p.backUp(ctx, p.stored.Guest())
+}
+
+func (p *liveProject) Warn(message string) { p.Options.Warn(printable.Line(message)) }
+
+func (p *liveProject) Confirm(ctx context.Context) error {
+	d, err := p.Client.Deployment(ctx, p.stored.Infra.Target)
+	if err != nil {
+		return err
+	}
+	if _, err := p.Options.Contracts.updatableGuest(ctx, DeclaredGuest{d, GuestContract}); err != nil {
+		return err
+	}
+	if p.stored.Secret, err = p.Client.Secret(ctx, p.stored.SecretRef); err != nil {
+		return err
+	}
+	if !p.stored.Has(p.deployed) && (p.stored.Secret != nil || p.deployed != nil) {
+		return errDeployedMeanwhile
+	}
+	return nil
+}
+
+func (p *liveProject) Write(ctx context.Context, secret project.Secret) error {
+	data, err := p.Complete(map[string][]byte{project.KeyArchive: secret.Archive, project.KeyRegistry: secret.Credentials})
+	if err != nil {
+		return err
+	}
+	data[project.KeyRegistry] = secret.Credentials // The runner expects exactly these bytes.
+	if err := p.save(ctx, data); err != nil {
+		return err
+	}
+	p.deployed = data
+	p.Options.Contracts.DeliverSecret(ctx, p.guest)
+	p.report("Updating the project")
+	return nil
+}
+
+// save declares the new directories before it writes the Secret, so that no service can fill one that is not backed up.
+func (p *liveProject) save(ctx context.Context, data map[string][]byte) error {
+	d, err := p.Client.SetDataPaths(ctx, p.stored.Guest(), p.paths, p.Options)
+	if err != nil {
+		return fmt.Errorf("the project's new directories cannot be added to its backups: %w", err)
+	}
+	if p.stored.Infra = d; p.stored.Has(data) {
+		return nil
+	}
+	return p.Client.WriteProjectSecret(ctx, &p.stored, data, false)
+}
