@@ -41,7 +41,8 @@ func BenchmarkDeploy(b *testing.B) {
 	waiting := fmt.Sprintf("{image: %s/miniflux:2, command: cat, stdin_open: true, restart: always, stop_signal: SIGKILL}", registryHost)
 	p.write(b, "idle.yaml", fmt.Sprintf("services: {first: %s, second: %[1]s}", waiting))
 	p.deploy(b, p.name, "--file=idle.yaml")
-	p.infra(b, "backup") // Otherwise the backup that follows each change would run in the idle minute.
+	time.Sleep(20 * time.Second) // The next check tells the controller that the update has ended.
+	p.infra(b, "backup")         // Otherwise the backup that follows each change would run in the idle minute.
 	idle := []measure.Times{{p.idleCPU(b)}, nil}
 	p.edit(b, "remove", "checks", "null")
 	p.infra(b, "backup")

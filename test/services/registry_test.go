@@ -41,7 +41,7 @@ programs=$(echo $postgres/bin/postgres $postgres/bin/initdb $postgres/bin/pg_isr
 libraries=$(ldd $programs $postgres/lib/dict_snowball.so $postgres/lib/plpgsql.so | grep -o '/[^ ]* (' | tr -d ' (' | sort -u)
 tar -c --dereference --hard-dereference --absolute-names --exclude=bitcode --exclude='llvmjit*' $programs $libraries $postgres/lib /usr/share/postgresql /usr/share/zoneinfo/UTC | tar -x 2>/dev/null
 install -D /usr/bin/busybox bin/busybox || install -D /bin/busybox bin/busybox
-for applet in sh cat test touch; do ln -s busybox bin/$applet; done
+for applet in sh cat test touch sleep; do ln -s busybox bin/$applet; done
 ln -s $postgres/bin/postgres $postgres/bin/initdb $postgres/bin/pg_isready bin
 install -D "$0" usr/bin/miniflux
 install -d -m 1777 tmp
@@ -100,16 +100,21 @@ func startRegistry(t testing.TB, w *world) *registry {
 	r.layer = r.upload(t, "postgres", "application/vnd.oci.image.layer.v1.tar", layer)
 	r.send(t, http.MethodPost, "/v2/miniflux/blobs/uploads/?from=postgres&mount="+r.layer.Digest, "", nil)
 	r.pushPostgreSQL(t, "first")
-	r.push(t, "miniflux", "2", map[string]any{"Cmd": []string{"/usr/bin/miniflux"}, "Env": []string{"PATH=/bin"}})
+	r.pushMiniflux(t, "first")
 	r.forwardTo(t, w)
 	return r
 }
 
-// pushPostgreSQL moves the floating tag to an image that has the given value in the variable BUILD.
-func (r *registry) pushPostgreSQL(t testing.TB, build string) {
+// pushMiniflux moves the tag to an image that has the given value in the variable BUILD, and optionally an entry point.
+func (r *registry) pushMiniflux(t testing.TB, build string, entrypoint ...string) {
+	r.push(t, "miniflux", "2", map[string]any{"Entrypoint": entrypoint, "Cmd": []string{"/usr/bin/miniflux"}, "Env": []string{"PATH=/bin", "BUILD=" + build}})
+}
+
+// pushPostgreSQL does the same for the database.
+func (r *registry) pushPostgreSQL(t testing.TB, build string, entrypoint ...string) {
 	r.push(t, "postgres", "latest", map[string]any{
 		"User": "postgres", "Cmd": []string{"start-postgres"}, "Env": []string{"PATH=/bin", "BUILD=" + build}, "StopSignal": "SIGINT",
-		"Volumes": map[string]struct{}{"/var/lib/postgresql/data": {}},
+		"Volumes": map[string]struct{}{"/var/lib/postgresql/data": {}}, "Entrypoint": entrypoint,
 	})
 }
 

@@ -22,7 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// BenchmarkVisitors counts the requests to a route that fail while Miniflux is updated, and while its guest moves.
+// BenchmarkVisitors counts the requests to a route that fail while Miniflux is updated, moved and rolled back.
 func BenchmarkVisitors(b *testing.B) {
 	machine, m := measure.Machine(), newOwnMachine(b, testpds.StartDev(b, testpds.Options{}), "")
 	p := newProjectIn(b, m.world)
@@ -38,6 +38,10 @@ func BenchmarkVisitors(b *testing.B) {
 			p.deploy(b)
 		}},
 		{"a move", func() { p.infra(b, "resize", "--memory=1536Mi", "--yes") }},
+		{"a rollback", func() {
+			p.write(b, "miniflux.conf", fmt.Sprintf(projectConfig, "often"))
+			require.Contains(b, p.failToDeploy(b, "--rollback-on-failure"), "works again")
+		}},
 	} {
 		sent, failed := m.visitDuring(b, change.run)
 		row := measure.Row{

@@ -53,6 +53,12 @@ for program in infra-apiserver kubectl-infra; do
 done
 [[ $(kubectl_complete-infra cre) = create* ]]
 [ -f /usr/lib/systemd/user/infra-apiserver.service ]
+[ -z "$(systemctl list-timers --all --no-legend 'infra-update@*')" ]
+systemctl enable --now infra-update@blog.timer
+systemctl list-timers | grep infra-update@blog.service
+if systemctl start infra-update@blog; then exit 1; fi
+journalctl --sync
+journalctl -u infra-update@blog | grep 'the project blog has not been deployed'
 
 kubectl-infra create web --timeout=20m
 guest 'set -e; systemctl enable --now docker; [ $(docker info --format {{.Driver}}) = overlay2 ]

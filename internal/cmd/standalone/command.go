@@ -74,7 +74,7 @@ func (c *cli) newCommand() *cobra.Command {
 	}
 	cmd.PersistentFlags().StringVar(&c.config, "config", "", "The configuration file. Defaults to "+systemConfig+
 		" for root, and to ~/.config/infra-apiserver/standalone.yaml for other users.")
-	cmd.AddCommand(c.newSetup(), c.newStatus(), c.newNotifyTest(), c.newLogin(), c.newKubeconfig(), c.newBackup(), c.newRestore(),
+	cmd.AddCommand(c.newSetup(), c.newStatus(), c.newUpdate(), c.newNotifyTest(), c.newLogin(), c.newKubeconfig(), c.newBackup(), c.newRestore(),
 		c.newAllow("offer-to", "offer", "requesters", "Allow accounts to request guests from this machine"),
 		c.newAllow("request-from", "request", "bidders", "Allow accounts to host your guests"))
 	return cmd

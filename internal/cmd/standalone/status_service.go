@@ -36,10 +36,10 @@ const writable = 2
 // serviceState is what the service's API reports. If err is set, the objects are nil.
 type serviceState struct {
 	// server is the URL at which the service last listened.
-	server   string
-	err      error
-	repo     *v1alpha1.AtprotoRepo
-	problems []problem.Problem
+	server          string
+	err             error
+	repo            *v1alpha1.AtprotoRepo
+	problems, notes []problem.Problem
 	// keyNeverExported is true if only the store has the recovery key.
 	keyNeverExported bool
 	// offer is nil if the service has no offer.
@@ -84,7 +84,7 @@ func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
 		return err
 	}
 	w := c.ReadWorkspace(ctx, c)
-	s.problems = problem.List(w, time.Now())
+	s.problems, s.notes = problem.List(w, time.Now()), problem.Notes(w, time.Now())
 	if i := slices.IndexFunc(w.Offers, func(o hosting.ComputeOffer) bool { return o.Name == name }); i >= 0 {
 		s.offer = &w.Offers[i]
 		s.guests = slices.DeleteFunc(w.Hosted, func(d hosting.ManagedDeployment) bool { return d.Labels[hosting.LabelOffer] != name })
@@ -102,6 +102,9 @@ func (s *status) reportProblems(r *report) {
 				offer.provider(), s.config.path(offer.provider()))
 		}
 		label = ""
+	}
+	for _, note := range s.service().notes {
+		r.line("Note", "%s", note.Text("kubectl-infra", ""))
 	}
 }
 
