@@ -47,8 +47,12 @@ func runProject(s streams, args []string) (int, error) {
 	r, padded := runner.New(), slices.Concat(args, []string{"", ""})
 	switch name, argument := padded[0], padded[1]; name {
 	case "check":
+		periodic := os.Getenv(projectreport.Variable) != ""
+		if periodic {
+			r.ReuseContainers()
+		}
 		report, warnings, err := r.Check(ctx, argument)
-		if os.Getenv(projectreport.Variable) != "" {
+		if periodic {
 			fmt.Fprintln(s.out) // The shell's startup files may have printed half a line.
 			return 0, errors.Join(err, json.NewEncoder(s.out).Encode(report))
 		}

@@ -208,7 +208,7 @@ func (c *Client) RemoveNetwork(ctx context.Context, name string) error {
 // passes an empty event, after which none is missed.
 func (c *Client) Events(ctx context.Context, handle func(Event)) error {
 	body, err := c.open(ctx, http.MethodGet, "/events?"+filters(map[string][]string{
-		"type": {"container"}, "label": {LabelProject}, "event": {"start", "die", "stop", "destroy", "health_status"},
+		"type": {"container"}, "label": {LabelProject}, "event": {"create", "start", "die", "stop", "pause", "unpause", "destroy", "health_status"},
 	}), http.Header{}, nil)
 	if err != nil {
 		return err

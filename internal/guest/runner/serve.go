@@ -105,13 +105,14 @@ func (r *Runner) reconcileOnce(ctx context.Context, in *inbox, log io.Writer) ti
 func (r *Runner) watchDocker(ctx context.Context, in *inbox) {
 	for ctx.Err() == nil {
 		_ = r.docker.Events(ctx, func(e docker.Event) { // reconcile reports that Docker is down.
-			if e.Action == docker.EventStop || e.Action == docker.EventDie {
+			if r.noteChange(true); e.Action == docker.EventStop || e.Action == docker.EventDie {
 				in.mu.Lock()
 				in.exits = append(in.exits, e)
 				in.mu.Unlock()
 			}
 			in.notify()
 		})
+		r.noteChange(false)
 		in.notify()
 		select {
 		case <-ctx.Done():

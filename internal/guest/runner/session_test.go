@@ -125,3 +125,17 @@ func TestRegistryIsAskedWithHEAD(t *testing.T) {
 	require.Error(t, err)
 	assert.NotErrorIs(t, err, errVanished)
 }
+
+func TestPeriodicCheckAsksDockerOnlyAfterAChange(t *testing.T) {
+	g := deployed(t)
+	g.ReuseContainers()
+	for _, change := range []func(){func() { g.noteChange(true) }, func() { g.noteChange(false) }, func() { g.now = g.now.Add(recentLifetime) }} {
+		g.d.session = 1
+		g.noteChange(true)
+		g.requireGreen()
+		g.d.session = 0
+		g.requireGreen()
+		change()
+		g.requireRed("docker.service is not running")
+	}
+}

@@ -73,6 +73,8 @@ func (w *world) problemsOfUpdate(u *update) (list []finding, worst severity) {
 		for _, c := range containersOf(s, w.containers) {
 			if last := w.crashes[c.ID]; w.mayCrashAgain(&c) && !last.Early {
 				f = found(s.name, failed, projectreport.Crashed, last.ExitCode)
+			} else if w.mayCrashAgain(&c) && f.severity == starting {
+				f = found(s.name, starting, projectreport.Crashed, last.ExitCode)
 			}
 		}
 		if f.severity != works && (f.Cause != projectreport.Stopped || !slices.Contains(u.Stopped, s.name)) {
