@@ -180,7 +180,7 @@ func (d *fakeDocker) RemoveNetwork(_ context.Context, name string) error {
 // Compose knows only create and logs. Like the real one, it leaves existing volumes and networks alone.
 func (d *fakeDocker) Compose(_ context.Context, output io.Writer, args ...string) error {
 	if slices.Contains(args, "logs") {
-		fmt.Fprintln(output, "cannot log in with", modelPassword)
+		fmt.Fprintln(output, "\x1b[2Kcannot log in with", modelPassword)
 	}
 	return d.call(slices.Contains(args, "create"), func() error {
 		if !slices.Contains(args, "create") {

@@ -45,6 +45,8 @@ func (r *Runner) keepLogs(ctx context.Context, v *revision) {
 	defer cancel()
 	masked := redact.NewWriter(r.journal, map[string][]byte{"values": []byte(strings.Join(manifest.Values, "\n"))})
 	fmt.Fprintln(masked, "The project is being updated. These are the last lines of its containers:")
-	_ = r.docker.Compose(ctx, masked, v.composeArgs("logs", "--no-color", "--timestamps", "--tail", "50")...) // The output says why.
-	_ = masked.Flush()                                                                                        // The update matters more.
+	var output bytes.Buffer
+	_ = r.docker.Compose(ctx, &output, v.composeArgs("logs", "--no-color", "--timestamps", "--tail", "50")...) // The output says why.
+	fmt.Fprint(masked, colors.ReplaceAllString(output.String(), ""))                                           // The journal hides a line with an escape sequence.
+	_ = masked.Flush()                                                                                         // The update matters more.
 }

@@ -120,7 +120,7 @@ func TestOnlyServiceThatExitsIsBackWithinTheGatewaysHold(t *testing.T) {
 	p.publish("app:1", "web", exitsAtOnce)
 	p.night(rollout.RolledBack)
 	require.Less(t, p.container("web").State.StartedAt.Sub(began), 15*time.Second)
-	require.Equal(t, 2, strings.Count(journal.String(), "cannot log in with"))
+	require.Equal(t, 2, strings.Count(journal.String(), "\ncannot log in with"))
 	require.NotContains(t, journal.String(), modelPassword)
 }
 
