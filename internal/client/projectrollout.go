@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"io"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -23,6 +26,9 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 			r.Routes = append(r.Routes, project.Route{Host: route.Host, Port: int(route.Port)})
 		}
 	}
+	if failing := compute.Condition(guest, v1alpha1.ConditionHealthy, metav1.ConditionFalse); failing != nil && len(guest.Spec.Checks) > 1 {
+		r.OtherFailure = failing.Message
+	}
 	err := r.Run(ctx)
 	u.publish(ctx, p.stored.Guest())
 	switch {
@@ -37,12 +43,13 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 	return p.stored.Infra, err
 }
 
-// publish waits until the guest's status shows what the runner reports.
+// publish waits until the guest's status shows what the runner reports. A project that the command has not changed may only
+// be starting, so its failure keeps the usual threshold.
 func (u *ProjectUpdate) publish(ctx context.Context, g DeclaredGuest) {
 	if u.runner == nil {
 		return
 	}
-	if result, _ := u.runner.ask(project.Request{Operation: project.Check}, io.Discard); result != nil {
+	if result, err := u.runner.ask(project.Request{Operation: project.Check}, io.Discard); err == nil || result != nil && u.Rollout.Applied {
 		u.Options.Contracts.recheck(ctx, g, result)
 	}
 }

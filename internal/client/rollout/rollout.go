@@ -53,6 +53,9 @@ type Rollout struct {
 	Deployed, Wanted project.Secret
 	Routes           []project.Route
 
+	// OtherFailure describes a failing check that the user has added to the project, or is empty.
+	OtherFailure string
+
 	// State is the result of Run, or the step that has failed.
 	State State
 	// Applied is true if Run has waited for a revision. CanRollBack is true if an earlier revision has worked.
@@ -106,6 +109,9 @@ func (r *Rollout) observe(ctx context.Context) error {
 	}
 	if r.works || r.recorded == projectreport.RollingBack {
 		r.failure = &project.Result{Outcome: project.Failed, Message: report.Failure.String()}
+	}
+	if r.works && r.recorded != projectreport.RollingBack && r.Kind == project.Pull && r.OtherFailure != "" {
+		r.works, r.failure.Message = false, r.OtherFailure
 	}
 	for i := 0; r.Kind != project.Pull && i < len(result.Warnings); i++ { // A pull shows the warnings of its plan.
 		r.Project.Warn(result.Warnings[i])

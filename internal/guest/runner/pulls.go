@@ -9,19 +9,62 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
-const pullsFile = "runner/pulls.json"
+const (
+	pullsFile = "runner/pulls.json"
+	// pulledFile is not part of the data. It contains the value of Pending that this guest has written.
+	pulledFile = "pulled.json"
+)
 
 // pulls is what one pull must know about the earlier ones.
 type pulls struct {
 	// Rejected has the new pins of each update that was rolled back. Nobody knows which of its images was at fault, so all
 	// are skipped until one of their tags moves again. The images of other services are still updated.
 	Rejected []map[string]string `json:"rejected,omitempty"`
-	Failed   bool                `json:"failed,omitempty"`
+	// Pending has the new pins from the staging of a pull until its switch. The backup before an update therefore has them,
+	// and a guest that has received that backup counts them as rejected.
+	Pending map[string]string `json:"pending,omitempty"`
+	Failed  bool              `json:"failed,omitempty"`
 }
 
 func (f files) pulls() pulls {
 	p, _ := readJSON[pulls](f.state(pullsFile)) // The next pull replaces a damaged file.
+	if own, _ := readJSON[map[string]string](f.local(pulledFile)); len(p.Pending) > 0 && !maps.Equal(own, p.Pending) {
+		p.Rejected, p.Pending = append(p.Rejected, p.Pending), nil
+	}
 	return p
+}
+
+// markPending records the pins with which a staged revision differs from the active one.
+func (f files) markPending(v *revision) error {
+	old, err := f.linked(active)
+	if err == nil {
+		err = f.clearPending() // A crash must not leave the two files with different pins.
+	}
+	if err != nil {
+		return err
+	}
+	p := f.pulls()
+	p.Pending = movedPins(old, v)
+	if err := f.writeJSON(f.local(pulledFile), p.Pending); err != nil {
+		return err
+	}
+	return f.writeJSON(f.state(pullsFile), p)
+}
+
+func (f files) clearPending() error {
+	p := f.pulls()
+	if len(p.Pending) == 0 {
+		return nil
+	}
+	p.Pending = nil
+	return f.writeJSON(f.state(pullsFile), p)
+}
+
+// movedPins returns the pins of a revision for which an earlier one has the same tag and another digest.
+func movedPins(old, v *revision) map[string]string {
+	pins := maps.Clone(v.pins)
+	maps.DeleteFunc(pins, func(image, pin string) bool { return old.pins[image] == "" || old.pins[image] == pin })
+	return pins
 }
 
 // reject remembers the images that a rollback gives up.
@@ -30,8 +73,7 @@ func (f files) reject(from string, target *revision) error {
 	if err != nil {
 		return nil //nolint:nilerr // a revision that was never staged has no pins
 	}
-	p, pins := f.pulls(), undone.pins
-	maps.DeleteFunc(pins, func(image, pin string) bool { return target.pins[image] == "" || target.pins[image] == pin })
+	p, pins := f.pulls(), movedPins(target, undone)
 	if len(pins) == 0 || slices.ContainsFunc(p.Rejected, func(other map[string]string) bool { return maps.Equal(other, pins) }) {
 		return nil
 	}

@@ -84,6 +84,7 @@ func (r *Runner) Stop(ctx context.Context) error {
 	session, err := r.docker.Session(ctx)
 	outage := session != a.Session || a.Phase == phaseStopped
 	a.Phase = phaseStopped
+	_ = r.clearPending() // The guest after a move must not skip a pull that was canceled. A full disk must not prevent the stop.
 	saved := r.saveStatus(a)
 	if err != nil {
 		return saved // Without Docker, no container runs.

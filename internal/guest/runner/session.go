@@ -111,7 +111,15 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 		result.Plan, err = s.preview(ctx, q.Secret, log)
 	case project.Stage:
 		s.forgetExpired()
-		result.Plan, err = s.stageFor(ctx, q, log)
+		stage := func(ctx context.Context) (err error) {
+			result.Plan, err = s.stageFor(ctx, q, log)
+			return err
+		}
+		if q.Unattended { // A full disk would stop the services, and prevent a rollback.
+			err = s.guarded(ctx, stage)
+		} else {
+			err = stage(ctx)
+		}
 		s.notePull(ctx, q, err)
 	case project.Expect:
 		return s.expect(ctx, q)

@@ -73,7 +73,10 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 	if r.fenced() {
 		return nil, errFenced
 	}
-	return plan, r.keep(v)
+	if q.Kind == project.Pull {
+		err = r.markPending(v)
+	}
+	return plan, errors.Join(err, r.keep(v))
 }
 
 // preview returns the plan for a Secret without a pull, so it does not know the images of new references.

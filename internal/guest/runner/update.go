@@ -52,7 +52,7 @@ func (r *Runner) recordUpdate(ctx context.Context, q *project.Request) error {
 		return err
 	}
 	// The plugin declares these paths before it writes the Secret, and a backup reports a missing one.
-	if err := r.createDirectories(v); err != nil {
+	if err := errors.Join(r.createDirectories(v), r.clearPending()); err != nil {
 		return err
 	}
 	secret, _ := r.readSecret() // Without a Secret, there is no update to undo.

@@ -5,9 +5,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -255,4 +257,31 @@ func TestProbeTellsErrorsFromAnswers(t *testing.T) {
 	}
 	server.Close()
 	require.Equal(t, closes, probeRoute(t.Context(), project.Route{Port: port}))
+}
+
+// The backup is from before the rollback, so it has no record of it.
+func TestRestoreOfTheNamedBackupDoesNotBringTheUpdateBack(t *testing.T) {
+	p, backup := watchedApplication(t), t.TempDir()
+	p.publish("app:1", "migrate", fails)
+	take := sync.OnceFunc(func() { require.NoError(t, os.CopyFS(backup, os.DirFS(p.path("/srv")))) })
+	p.before = func() {
+		if p.rollout.State == rollout.BackingUp {
+			take()
+		}
+	}
+	p.night(rollout.RolledBack)
+	p.move()
+	require.NoError(t, os.RemoveAll(p.path("/srv")))
+	require.NoError(t, os.CopyFS(p.path("/srv"), os.DirFS(backup)))
+	p.settle()
+	require.Contains(t, p.night(rollout.Unchanged), "--retry")
+}
+
+func TestUnattendedUpdateRequiresSpaceAndAllChecks(t *testing.T) {
+	p := watchedApplication(t)
+	p.push("app:1")
+	p.space = func() (free, total int64) { return minReserve, 10 << 30 }
+	require.Contains(t, p.night(rollout.Staging), "too little disk space")
+	p.before = func() { p.rollout.OtherFailure = "check 2 fails" }
+	require.Contains(t, p.night(rollout.Unhealthy), "check 2 fails")
 }
