@@ -24,7 +24,7 @@ func TestProjectsReportGivesProblemsAndNotes(t *testing.T) {
 		after         time.Duration
 		problem, note string
 	}{
-		{report: projectreport.Report{Update: projectreport.Watching}},
+		{report: projectreport.Report{Update: projectreport.Watching}, note: "note UpdateUnconfirmed deploy"},
 		{report: projectreport.Report{Update: projectreport.Watching}, after: time.Hour, problem: "warning UpdateUnconfirmed deploy"},
 		{report: projectreport.Report{Update: projectreport.RolledBack, Skipped: []string{"db"}}, problem: "warning UpdateRolledBack exec", note: "note ImagesSkipped deploy"},
 		{report: projectreport.Report{Update: projectreport.RollbackFailed}, problem: "critical RollbackFailed compose"},

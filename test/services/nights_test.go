@@ -75,7 +75,7 @@ func TestNights(t *testing.T) {
 	require.NotContains(t, journal, projectPassword)
 
 	since, containers := p.ssh(t, "date +%s"), p.containers(t)
-	for _, command := range []string{"restart", "start miniflux", "run --rm -T miniflux test migrate", "up -d"} {
+	for _, command := range []string{"restart", "stop", "start miniflux", "run --rm -T miniflux test migrate", "stop", "up -d"} {
 		p.infra(t, "compose", strings.Fields(command)...)
 	}
 	started := p.ssh(t, "docker events --since "+since+" --until 0s --filter event=start --format {{.Actor.Attributes.name}}")

@@ -133,6 +133,11 @@ func (o *deployOptions) completeRollout(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("rollback-on-failure") && r.Watch <= 0 {
 		return usage(cmd, "--rollback-on-failure must be positive, got %s", r.Watch)
 	}
+	for _, name := range []string{"file", "cpu", "memory", "storage", "image", "bidder", "architecture", "isolation", "port", "max-backup-size"} {
+		if r.Unattended && cmd.Flags().Changed(name) {
+			return usage(cmd, "--unattended changes only images, so it cannot be combined with --%s", name)
+		}
+	}
 	if r.Unattended {
 		o.pull, o.yes, r.Watch = true, true, cmp.Or(r.Watch, defaultWatch)
 	}
@@ -143,8 +148,8 @@ func (o *deployOptions) completeRollout(cmd *cobra.Command) error {
 		o.timeout += r.Watch
 	}
 	switch {
-	case r.Unattended && (o.Name == "" || len(o.Files) > 0):
-		return usage(cmd, "--unattended reads no Compose file: specify the project's name, and omit --file")
+	case r.Unattended && o.Name == "":
+		return usage(cmd, "--unattended reads no Compose file: specify the project's name")
 	case r.Retry && !o.pull:
 		return usage(cmd, "--retry requires --pull")
 	case r.Watch >= o.timeout:

@@ -82,6 +82,7 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	skipped := p.do(t.Context(), "deploy", "blog", "--unattended")
 	require.Zero(t, skipped.code, skipped.err)
 	require.Contains(t, skipped.out, "blog skipped")
+	require.Contains(t, p.do(t.Context(), "deploy", "blog", "--unattended", "--memory=1Gi").err, "cannot be combined with --memory")
 	p.refuses(t, "the project shop has not been deployed", "deploy shop --unattended")
 	write("other: {image: caddy}")
 	p.refuses(t, "the project blog has other services (web)", deploy)

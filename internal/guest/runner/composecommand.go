@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path"
 	"slices"
@@ -69,21 +70,32 @@ func (v *revision) withoutMigrations(names []string, verb string) map[string]any
 	services, creates := map[string]any{}, verb != "start" && verb != "restart"
 	for _, s := range v.services {
 		mounts := func(other *service) bool { return slices.Contains(other.volumeSources(), s.name) }
-		optional := map[string]any{}
-		for _, name := range names {
-			if d, depends := s.DependsOn[name]; depends {
-				optional[name] = map[string]any{"condition": d.Condition, "required": false}
-			}
-		}
 		switch skipped := slices.Contains(names, s.name); {
 		case skipped && creates && !slices.ContainsFunc(v.services, mounts):
-			services[s.name] = map[string]any{"scale": 0, "deploy": map[string]int{"replicas": 0}}
+			scaled := map[string]any{"scale": 0}
+			if services[s.name] = scaled; s.attributes["deploy"] != nil { // Only without that attribute, Compose still waits for the dependencies.
+				scaled["deploy"] = map[string]int{"replicas": 0}
+			}
 		case creates:
 		case skipped:
 			services[s.name] = map[string]any{"profiles": []string{"finished-migration"}}
-		case len(optional) > 0:
-			services[s.name] = map[string]any{"depends_on": optional}
+		case len(s.DependsOn) > 0:
+			services[s.name] = map[string]any{"depends_on": v.dependenciesWithout(s, names)}
 		}
 	}
 	return services
+}
+
+// dependenciesWithout returns a service's depends_on, in which some services are optional and pass on their own dependencies.
+func (v *revision) dependenciesWithout(s *service, skipped []string) map[string]any {
+	all, own := map[string]any{}, map[string]any{}
+	for name, d := range s.DependsOn {
+		if slices.Contains(skipped, name) {
+			maps.Copy(all, v.dependenciesWithout(v.service(name), skipped))
+			d.Required = false
+		}
+		own[name] = map[string]any{"condition": d.Condition, "required": d.Required}
+	}
+	maps.Copy(all, own)
+	return all
 }

@@ -34,6 +34,17 @@ func (r *Runner) showLogs(ctx context.Context, w *world, problems []finding, log
 	}
 }
 
+// showOnce warns of the first problem of each service, and adds its last lines.
+func (r *Runner) showOnce(ctx context.Context, w *world, problems []finding, shown map[string]bool, log io.Writer) {
+	for _, f := range problems {
+		if !shown[f.Service] {
+			shown[f.Service] = true
+			fmt.Fprintln(log, "Warning:", f)
+			r.showLogs(ctx, w, []finding{f}, log)
+		}
+	}
+}
+
 // keepLogs copies the end of a revision's logs to the journal, because Docker deletes a log with its container.
 func (r *Runner) keepLogs(ctx context.Context, v *revision) {
 	const timeout = 5 * time.Second

@@ -103,7 +103,8 @@ func (w *world) dependenciesReady(s *service, a *attempt) bool {
 		if other == nil || other.replicas == 0 || slices.Contains(w.stopped, name) && d.Condition != whenCompleted {
 			continue
 		}
-		if len(w.due(other, a)) > 0 {
+		// A migration that does not run again no longer waits for its database on behalf of the service.
+		if len(w.due(other, a)) > 0 || w.migrations[name].State == migrationSucceeded && !w.dependenciesReady(other, a) {
 			return false
 		}
 		if !w.meets(other, d.Condition) && (d.Required || w.judge(other).severity == starting) {

@@ -93,9 +93,12 @@ func (s *session) answer(ctx context.Context, q *project.Request, log io.Writer)
 	if diskFull(err) {
 		err = fmt.Errorf("the guest's disk is full, and kubectl infra status shows the remedy within a minute: %w", err)
 	}
-	if err != nil {
+	switch {
+	case err != nil && q.Operation == project.Watch: // The containers have changed.
+		result = project.Result{Outcome: project.Interrupted, Message: err.Error()}
+	case err != nil:
 		result = project.Result{Outcome: project.Refused, Message: err.Error(), Report: result.Report}
-	} else if result.Outcome == "" {
+	case result.Outcome == "":
 		result.Outcome = project.Succeeded
 	}
 	return result

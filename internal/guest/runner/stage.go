@@ -74,6 +74,9 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 		return nil, errFenced
 	}
 	if q.Kind == project.Pull {
+		if stopped, _ := readJSON[[]string](r.local(stoppedFile)); len(stopped) > 0 {
+			plan.Warnings = append(plan.Warnings, "these services stay stopped, so the update does not test them: "+strings.Join(stopped, ", "))
+		}
 		err = r.markPending(v)
 	}
 	return plan, errors.Join(err, r.keep(v))

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
@@ -74,6 +77,9 @@ func (r *Runner) recordUpdate(ctx context.Context, q *project.Request) error {
 		if err != nil {
 			return err
 		}
+		if err := r.reserveSpace(); err != nil {
+			return err
+		}
 		u.State, u.Watch, u.Earlier, u.Stopped = projectreport.Watching, q.Watch, w.migrations, w.stopped
 		if u.Answers = r.probeAll(ctx, q.Routes); target != "" && target != v.id {
 			u.Target, u.Backup = target, text(r.state(target, "backup"))
@@ -82,6 +88,20 @@ func (r *Runner) recordUpdate(ctx context.Context, q *project.Request) error {
 		return r.remove(v.file(updateFile))
 	}
 	return r.writeJSON(v.file(updateFile), u)
+}
+
+// reserveFile occupies reserveSize bytes during a watch, so that a revision which fills the disk leaves room for its rollback.
+const reserveFile, reserveSize = "reserve", 16 << 20
+
+func (f files) reserveSpace() error {
+	file, err := os.OpenFile(f.local(reserveFile), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	if err = unix.Fallocate(int(file.Fd()), 0, 0, reserveSize); errors.Is(err, errors.ErrUnsupported) {
+		err = nil
+	}
+	return errors.Join(err, file.Close())
 }
 
 // forgetRollback ends the warning about a rollback to the active revision.

@@ -3,6 +3,7 @@ package runner
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -93,7 +94,7 @@ func (s *session) watch(ctx context.Context, secret project.SecretID, log io.Wri
 	if started.Outcome == project.Succeeded && u.Kind != project.Revert {
 		fmt.Fprintln(log, "Watching the project until it has worked for", u.Watch)
 	}
-	var shown []string
+	shown := map[string]bool{}
 	announce := sync.OnceFunc(func() { fmt.Fprintln(log, "Waiting for the end of a migration, which a rollback must not interrupt") })
 	for trustedAt := s.now(); ; {
 		a, err := s.status()
@@ -110,15 +111,14 @@ func (s *session) watch(ctx context.Context, secret project.SecretID, log io.Wri
 		} else if s.now().Sub(trustedAt) >= doubtTime {
 			v = broken
 		}
-		for _, f := range problems {
-			if started.Outcome == project.Succeeded && !slices.Contains(shown, f.Service) {
-				shown = append(shown, f.Service)
-				fmt.Fprintln(log, "Warning:", f)
-				s.showLogs(ctx, w, []finding{f}, log)
-			}
+		if started.Outcome == project.Succeeded { // Otherwise the attempt has shown them.
+			s.showOnce(ctx, w, problems, shown, log)
 		}
 		switch {
 		case v == passing:
+			if len(problems) == 0 && u.Kind != project.Revert {
+				fmt.Fprintln(log, "The update has passed its watch")
+			}
 			return project.Result{}, s.passWatch(ctx, w, u)
 		case v == disturbed:
 			return project.Result{Outcome: project.Interrupted, Message: "the update cannot be judged, because " + join(problems)}, nil
@@ -150,7 +150,7 @@ func (r *Runner) judgeWithRoutes(ctx context.Context, w *world, a *attempt, u *u
 }
 
 func (r *Runner) passWatch(ctx context.Context, w *world, u update) error {
-	if err := r.markGood(w); err != nil {
+	if err := errors.Join(r.remove(r.local(reserveFile)), r.markGood(w)); err != nil {
 		return err
 	}
 	if u.State = projectreport.RolledBack; u.Kind != project.Revert {
@@ -166,13 +166,16 @@ func (r *Runner) passWatch(ctx context.Context, w *world, u update) error {
 // failWatch leaves a new revision in the state Watching, so that the next session judges it again if the plugin dies.
 func (r *Runner) failWatch(a *attempt, u update, problems []finding) (project.Result, error) {
 	result := project.Result{Outcome: project.Failed, Message: cmp.Or(a.Message, join(problems)), Backup: u.Backup}
-	switch {
+	switch err := r.remove(r.local(reserveFile)); {
+	case err != nil:
+		return result, err
+	case u.Kind == project.Revert && a.CreatedAt.IsZero(): // The earlier revision has not started, so its data is not at fault.
+		return project.Result{Outcome: project.Interrupted, Message: "the guest keeps trying to roll back, but " + result.Message}, nil
 	case u.Kind == project.Revert:
 		u.State = projectreport.RollbackFailed
 	case u.Target == "":
 		u = update{Kind: u.Kind}
 	default:
-		var err error
 		if result.Archive, err = os.ReadFile(r.state(u.Target, project.KeyArchive)); err != nil {
 			return result, err
 		}

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -284,4 +285,25 @@ func TestUnattendedUpdateRequiresSpaceAndAllChecks(t *testing.T) {
 	require.Contains(t, p.night(rollout.Staging), "too little disk space")
 	p.before = func() { p.rollout.OtherFailure = "check 2 fails" }
 	require.Contains(t, p.night(rollout.Unhealthy), "check 2 fails")
+}
+
+func TestServiceWaitsForTheDatabaseOfAFinishedMigration(t *testing.T) {
+	p := watchedApplication(t)
+	p.push("db:1")
+	p.publish("app:1", "migrate", fails)
+	p.night(rollout.RolledBack)
+	require.True(t, p.container("web").State.StartedAt.After(p.container("db").State.StartedAt))
+	args, _, err := p.ComposeCommand([]string{"start", "web"}, io.Discard)
+	require.NoError(t, err)
+	require.Contains(t, text(args[7]), `"web":{"depends_on":{"db":{"condition":"service_healthy"`)
+}
+
+func TestRollbackHasSpaceAlthoughTheUpdateFillsTheDisk(t *testing.T) {
+	p := watchedApplication(t)
+	p.publish("app:1", "web", exitsAtOnce)
+	reserved := map[rollout.State]bool{}
+	p.before = func() { reserved[p.rollout.State] = exists(p.local("reserve")) }
+	p.night(rollout.RolledBack)
+	require.True(t, reserved[rollout.Starting])
+	require.False(t, reserved[rollout.Reverting])
 }

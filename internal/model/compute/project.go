@@ -30,7 +30,9 @@ func updateCondition(r *projectreport.Report) metav1.Condition {
 	c := metav1.Condition{Type: fault.ConditionProjectUpdated, Status: metav1.ConditionFalse}
 	switch r.Update {
 	case "":
-	case projectreport.RolledBack, projectreport.RollingBack:
+	case projectreport.RollingBack:
+		c.Reason, c.Message = fault.ReasonUpdateRolledBack, "the rollback of an update has begun, because "+r.Failure.String()
+	case projectreport.RolledBack:
 		c.Reason, c.Message = fault.ReasonUpdateRolledBack, "an update was rolled back, because "+r.Failure.String()
 	case projectreport.RollbackFailed:
 		c.Reason, c.Message = fault.ReasonRollbackFailed, "the earlier revision does not work either, after an update in which "+r.Failure.String()

@@ -22,6 +22,9 @@ const (
 	ReasonImagesSkipped     = "ImagesSkipped"
 )
 
+// WatchPatience is how long an update that has not passed its watch is only a note.
+const WatchPatience = time.Hour
+
 var projectRules = []Rule{{
 	When: When{Condition: ConditionProjectUpdated, Status: isFalse, Reason: ReasonUpdateRolledBack}, Owner: check,
 	Group: ConditionProjectUpdated, Problem: Problem{
@@ -37,7 +40,7 @@ var projectRules = []Rule{{
 }, {
 	When: When{Condition: ConditionProjectUpdated, Status: isUnknown}, Owner: check,
 	Group: ConditionProjectUpdated, Problem: Problem{
-		After: time.Hour, Severity: Warning, Names: ReasonUpdateUnconfirmed, Command: "deploy NAME --unattended",
+		After: WatchPatience, Severity: Warning, Names: ReasonUpdateUnconfirmed, Command: "deploy NAME --unattended",
 		Remedy: "Unless the command that began the update still runs, finish the update",
 	},
 }, {
