@@ -73,6 +73,10 @@ linters:
             - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
+        projectreport:
+          list-mode: strict
+          files: ["**/internal/model/projectreport/**", "!$test"]
+          allow: [$gostd] # The agent links this package.
         telemetry:
           list-mode: lax
           files: ["**/internal/telemetry/**", "!$test"]
@@ -377,6 +381,7 @@ linters:
           files: ["**/internal/guest/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the agent stays small and does not use the API"}]
           allow:
+            - socialweb.computer/infra-apiserver/internal/model/projectreport
             - socialweb.computer/infra-apiserver/internal/backup/format
             - socialweb.computer/infra-apiserver/internal/backup/transfer/wire
             - socialweb.computer/infra-apiserver/internal/guest

@@ -2,6 +2,7 @@ package problem
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,11 +14,12 @@ import (
 
 func TestProjectsReportGivesProblemsAndNotes(t *testing.T) {
 	w, _, cc := runningGuest()
-	summary := func(list []Problem) (text string) {
+	summary := func(list []Problem) string {
+		var text strings.Builder
 		for _, p := range list {
-			text += fmt.Sprint(p.Severity, " ", p.Reason, " ", p.Command[0])
+			fmt.Fprint(&text, p.Severity, " ", p.Reason, " ", p.Command[0])
 		}
-		return text
+		return text.String()
 	}
 	for _, c := range []struct {
 		report        projectreport.Report

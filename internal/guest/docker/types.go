@@ -111,7 +111,10 @@ type Event struct {
 }
 
 // EventDie follows every exit, and has the attribute exitCode. If someone has stopped the container, EventStop also does.
-const EventDie, EventStop = "die", "stop"
+const (
+	EventDie  = "die"
+	EventStop = "stop"
+)
 
 // Auth is the credential for a pull.
 type Auth struct {

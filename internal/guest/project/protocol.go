@@ -7,9 +7,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
-// Version is the version of the protocol. It increases whenever a plugin requires more of the runner. An update without
-// Watch also works with OldestVersion.
-const Version, OldestVersion = 3, 2
+// These are versions of the protocol.
+const (
+	// Version increases whenever a plugin requires more of the runner.
+	Version = 3
+	// OldestVersion is enough for an update without Watch.
+	OldestVersion = 2
+)
 
 // SessionCommand is the shell command that starts a session. Each line of its input is a Request, and each line
 // of its output is an Answer. The first Answer has only the runner's version, which is 0 if there is no runner.

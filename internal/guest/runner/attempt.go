@@ -37,8 +37,6 @@ const (
 	byRepeat trigger = "Repeat"
 )
 
-func (a *attempt) requested() bool { return a.Trigger == byDeploy || a.Trigger == byRepeat }
-
 // attempt is the status of the service. It is the zero value after a boot.
 type attempt struct {
 	Serial int
@@ -73,6 +71,8 @@ type attempt struct {
 	RetryDelay time.Duration
 	RetryAt    time.Time
 }
+
+func (a *attempt) requested() bool { return a.Trigger == byDeploy || a.Trigger == byRepeat }
 
 // request asks for an attempt as soon as the guest has a Secret. Its file is named after its ID.
 type request struct {
