@@ -62,6 +62,7 @@ func newOwnMachine(t testing.TB, pds *testpds.Server, programs string, flags ...
 	m.setup = string(output)
 	settings := fmt.Sprintf("disablePublicJetstream: true\ngateway: {listen: %q}\n", m.gateway)
 	i.Shell(fmt.Sprintf("printf '%s' >>%s", settings, config))
+	i.Shell(`sed -i -E "s/storage: [0-9]+Gi/storage: 100Gi/" ` + config) // The default depends on the space that other tests leave free.
 	i.AwaitReady(i.Spawn(program, "standalone", "--config", config))
 	m.connectAPI(t)
 	return m
