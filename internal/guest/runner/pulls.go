@@ -107,7 +107,7 @@ func (r *Runner) skipRejected(v *revision) (services []string, _ error) {
 		return services, nil
 	}
 	if len(p.Rejected) == 0 && maps.Equal(old.pins, v.pins) { // The publisher has withdrawn the image.
-		err = r.forgetRollback()
+		err = r.forgetRollback(old.lastUpdate().State)
 	}
 	return services, errors.Join(err, r.writeJSON(r.state(pullsFile), p))
 }

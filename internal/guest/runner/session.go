@@ -108,7 +108,7 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 	switch q.Operation {
 	case project.Check:
 		if result.Report, result.Warnings, err = s.Check(ctx, q.SecretID.Revision); err == nil && q.Kind == project.Deploy {
-			err = s.forgetRollback()
+			err = s.forgetRollback(result.Report.Update)
 		}
 	case project.Preview:
 		result.Plan, err = s.preview(ctx, q.Secret, log)

@@ -104,9 +104,9 @@ func (f files) reserveSpace() error {
 	return errors.Join(err, file.Close())
 }
 
-// forgetRollback ends the warning about a rollback to the active revision.
-func (f files) forgetRollback() error {
-	if state := f.updateOf(active).State; state != projectreport.RolledBack && state != projectreport.RollbackFailed {
+// forgetRollback ends the warning about a rollback to the active revision, unless that rollback is unfinished or has failed.
+func (f files) forgetRollback(state projectreport.UpdateState) error {
+	if state != projectreport.RolledBack {
 		return nil
 	}
 	return f.remove(f.state(active, updateFile))

@@ -169,6 +169,9 @@ func TestOldRevisionThatFailsTooIsReportedUntilItWorks(t *testing.T) {
 	p.night(rollout.RollbackFailed)
 	require.Equal(t, projectreport.RollbackFailed, p.report().Update)
 	p.night(rollout.Unhealthy)
+	state, _ := p.roll(p.rollout.Deployed, rollout.Options{Kind: project.Deploy})
+	require.Equal(t, rollout.Unchanged, state)
+	require.Equal(t, projectreport.RollbackFailed, p.report().Update, "the route still returns errors")
 	p.container("web").program = ""
 	require.Equal(t, projectreport.RolledBack, p.report().Update)
 
