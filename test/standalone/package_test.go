@@ -59,7 +59,8 @@ systemctl list-timers | grep infra-update@blog.service
 if systemctl start infra-update@blog; then exit 1; fi
 journalctl --sync
 journalctl -u infra-update@blog | grep 'the project blog has not been deployed'
-
+healthy
+grep 'Warning: the last run of infra-update@blog.service has failed' status
 kubectl-infra create web --timeout=20m
 guest 'set -e; systemctl enable --now docker; [ $(docker info --format {{.Driver}}) = overlay2 ]
   docker run -d --name redis --restart always --cpus 0.5 --memory 200m --ulimit nofile=900000 --ulimit memlock=-1 -v data:/data -p 6379:6379 redis:8 \

@@ -98,7 +98,7 @@ func (s *status) run(ctx context.Context, total *report) {
 			} else {
 				r.line("Max price", "0, so you request only free guests")
 			}
-		}, func(r *report) { s.reportBackups(network, r) })
+		}, func(r *report) { s.reportBackups(network, r) }, func(r *report) { s.reportUpdates(network, r) })
 	}
 	if s.config.Gateway != nil {
 		checks = append(checks, func(r *report) { s.reportGateway(network, r) })

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -79,4 +80,22 @@ func awaitTurn(ctx context.Context, path string, messages io.Writer) (*os.File, 
 		return nil, errors.Join(err, lock.Close())
 	}
 	return lock, nil
+}
+
+// reportUpdates warns of the timers whose last run has failed. No object shows a run that has not reached its project, for
+// example because the name is misspelled.
+func (s *status) reportUpdates(ctx context.Context, r *report) {
+	if !s.hasUnit() {
+		return
+	}
+	manager, journal := "--user", "journalctl --user"
+	if s.absConfig() == systemConfig {
+		manager, journal = "--system", "sudo journalctl"
+	}
+	// A systemd that does not answer runs no timers.
+	failed, _ := exec.CommandContext(ctx, "systemctl", manager, "list-units", "--failed", "--plain", "--no-legend", "infra-update@*.service").Output()
+	for line := range strings.Lines(string(failed)) {
+		unit, _, _ := strings.Cut(strings.TrimSpace(line), " ")
+		r.line("Updates", "Warning: the last run of %s has failed. This command shows the reason: %s -n 20 -u %s", unit, journal, shellWord(unit))
+	}
 }
