@@ -182,7 +182,7 @@ func TestCompose(t *testing.T) {
 	require.Contains(t, p.deploy(t), "miniflux unchanged")
 	p.client.verify(t, p.guest.UID)
 
-	p.deploy(t, "copy", "--from=miniflux@latest", "--registry-auth=auth.json")
+	require.Contains(t, p.deploy(t, "copy", "--from=miniflux@latest", "--registry-auth=auth.json"), "it may send the same mail")
 	require.Equal(t, "named\nanonymous\n", p.Run(t, "infra", "compose", "copy", "exec", "-T", "miniflux", "cat", "/named/state", "/anonymous/state"))
 }
 
