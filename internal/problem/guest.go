@@ -111,7 +111,7 @@ func (g *guest) problems() []Problem {
 func (p *Problem) adaptToProject() {
 	switch p.Reason {
 	case v1alpha1.ReasonCheckFailed:
-		p.Remedy = "See what fails. Then deploy a correction, or use deploy --rollback"
+		p.Remedy = "See what fails, and let a running migration finish. If an update has broken the project, deploy a correction, or use deploy --rollback"
 		p.Command = p.command("exec NAME -- infra-compose check")
 	case v1alpha1.ReasonPortClosed:
 		p.Remedy = "Compare the route with the published ports. Then correct it with expose, or deploy a service that listens on 0.0.0.0"

@@ -30,6 +30,7 @@ func TestProjectsReportGivesProblemsAndNotes(t *testing.T) {
 		{report: projectreport.Report{Update: projectreport.Watching}, after: time.Hour, problem: "warning UpdateUnconfirmed deploy"},
 		{report: projectreport.Report{Update: projectreport.RolledBack, Skipped: []string{"db"}}, problem: "warning UpdateRolledBack exec", note: "note ImagesSkipped deploy"},
 		{report: projectreport.Report{Update: projectreport.RollbackFailed}, problem: "critical RollbackFailed compose"},
+		{report: projectreport.Report{Update: projectreport.Failed}, problem: "critical UpdateFailed compose"},
 		{report: projectreport.Report{PullFailed: true}, problem: "warning PullFailed deploy"},
 		{report: projectreport.Report{Newer: []string{"db"}}, note: "note NewerImages deploy"},
 		{report: projectreport.Report{RestartRequired: true}, note: "note RestartRequired restart"},

@@ -29,7 +29,7 @@ const (
 const (
 	Unchanged State = "Unchanged"
 	Updated   State = "Updated"
-	// Unhealthy means that a pull has changed nothing, and that the project does not work.
+	// Unhealthy means that nothing was changed, and that the project does not work.
 	Unhealthy State = "Unhealthy"
 	// Failed means that the new revision does not work, and stays.
 	Failed         State = "Failed"
@@ -50,6 +50,8 @@ type facts struct {
 	canRevert bool
 }
 
+func (f facts) healthy() bool { return f.works && !f.recorded.Broken() }
+
 // first returns the first step. An edit replaces the deployed revision, so the state of that revision does not matter.
 func first(kind project.Kind, sameSecret bool) State {
 	if sameSecret || kind == project.Pull {
@@ -65,7 +67,7 @@ func next(done State, f facts) State {
 		return afterObserving(f)
 	case Staging:
 		if f.kind == project.Pull && !f.newImages {
-			return either(f.works, Unchanged, Unhealthy)
+			return either(f.healthy(), Unchanged, Unhealthy)
 		}
 		return BackingUp
 	case BackingUp:
@@ -90,10 +92,10 @@ func afterObserving(f facts) State {
 		return Resuming
 	case f.recorded == projectreport.RollingBack:
 		return Restarting
-	case f.unattended && (!f.works || f.recorded == projectreport.RollbackFailed):
+	case f.unattended && !f.healthy():
 		return Unhealthy
 	case f.works && f.kind != project.Pull:
-		return Unchanged
+		return either(f.healthy(), Unchanged, Unhealthy)
 	}
 	return Staging
 }

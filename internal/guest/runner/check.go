@@ -43,12 +43,15 @@ func (r *Runner) Check(ctx context.Context, revision string) (_ *projectreport.R
 // examine adds to the report what it learns on its way.
 func (r *Runner) examine(ctx context.Context, revision string, report *projectreport.Report) (warnings []string, _ error) {
 	secret, err := r.readSecret()
+	id := secret.ID()
+	if err != nil { // The warnings must outlast a boot, or they would be notified again.
+		id.Revision = r.revisionOf(active)
+	}
+	u := r.updateOf(cmp.Or(revision, id.Revision))
+	report.Update, report.Failure, report.Backup, report.PullFailed = u.State, u.Failure, u.Backup, r.pulls().Failed
 	if err != nil {
 		return nil, failCheck(projectreport.SecretMissing, "the guest lacks the project's Secret: "+err.Error())
 	}
-	id := secret.ID()
-	u := r.updateOf(cmp.Or(revision, id.Revision))
-	report.Update, report.Failure, report.Backup, report.PullFailed = u.State, u.Failure, u.Backup, r.pulls().Failed
 	a, err := r.status()
 	if err == nil {
 		err = r.checkAttempt(a, id, revision)
@@ -73,8 +76,11 @@ func (r *Runner) examine(ctx context.Context, revision string, report *projectre
 	if problems := w.problems(); len(problems) > 0 {
 		return nil, &checkError{join(problems), reported(problems)}
 	}
-	if u.State == projectreport.RollbackFailed && len(r.silentPorts(ctx, u.Answers)) == 0 {
-		report.Update = projectreport.RolledBack
+	if u.State.Broken() && len(r.silentPorts(ctx, u.Answers)) == 0 {
+		if u = u.passed(); !r.fenced() {
+			_ = r.writeJSON(w.file(updateFile), u) // The next check tries again.
+		}
+		report.Update, report.Failure = u.State, u.Failure
 	}
 	return slices.Concat(a.Warnings, w.endless(), r.registryWarnings(w.revision)), nil
 }

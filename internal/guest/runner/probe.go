@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -61,10 +62,17 @@ func (r *Runner) probeAll(ctx context.Context, routes []project.Route) (answers 
 	return answers
 }
 
-// silentPorts returns a finding for each port that answers worse than before.
+// silentPorts returns a finding for each port that answers worse than before. The probes run together, so that they
+// fit into the timeout of a check.
 func (r *Runner) silentPorts(ctx context.Context, before []routeAnswer) (list []finding) {
-	for _, was := range before {
-		if r.probe(ctx, was.Route) < was.Answer {
+	answers := make([]answer, len(before))
+	var probes sync.WaitGroup
+	for i, was := range before {
+		probes.Go(func() { answers[i] = r.probe(ctx, was.Route) })
+	}
+	probes.Wait()
+	for i, was := range before {
+		if answers[i] < was.Answer {
 			list = append(list, found("", failing, projectreport.PortSilent, was.Port))
 		}
 	}

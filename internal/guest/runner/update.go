@@ -41,6 +41,16 @@ func (v *revision) lastUpdate() update {
 
 func (f files) updateOf(id string) update { return (&revision{dir: f.state(id)}).lastUpdate() }
 
+// passed returns what remains of the record once its revision works.
+func (u *update) passed() update {
+	if u.Kind != project.Revert {
+		return update{Kind: u.Kind}
+	}
+	rest := *u
+	rest.State = projectreport.RolledBack
+	return rest
+}
+
 func (u *update) keepsStopped() bool { return u.Kind == project.Pull || u.Kind == project.Revert }
 
 // startsAll reports whether an attempt also starts the services that the user has stopped.

@@ -153,10 +153,7 @@ func (r *Runner) passWatch(ctx context.Context, w *world, u update) error {
 	if err := errors.Join(r.remove(r.local(reserveFile)), r.markGood(w)); err != nil {
 		return err
 	}
-	if u.State = projectreport.RolledBack; u.Kind != project.Revert {
-		u = update{Kind: u.Kind}
-	}
-	if err := r.writeJSON(w.file(updateFile), u); err != nil {
+	if err := r.writeJSON(w.file(updateFile), u.passed()); err != nil {
 		return err
 	}
 	_ = r.cleanUp(ctx) // The service repeats it each day.
@@ -173,7 +170,9 @@ func (r *Runner) failWatch(a *attempt, u update, problems []finding) (project.Re
 		return project.Result{Outcome: project.Interrupted, Message: "the guest keeps trying to roll back, but " + result.Message}, nil
 	case u.Kind == project.Revert:
 		u.State = projectreport.RollbackFailed
-	case u.Target == "":
+	case u.Target == "" && slices.ContainsFunc(problems, func(f finding) bool { return f.Cause == projectreport.PortSilent }):
+		u.State, u.Failure = projectreport.Failed, reported(problems)
+	case u.Target == "": // The check finds the other problems by itself.
 		u = update{Kind: u.Kind}
 	default:
 		if result.Archive, err = os.ReadFile(r.state(u.Target, project.KeyArchive)); err != nil {

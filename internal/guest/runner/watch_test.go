@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -170,11 +172,15 @@ func TestOldRevisionThatFailsTooIsReportedUntilItWorks(t *testing.T) {
 	require.Equal(t, projectreport.RollbackFailed, p.report().Update)
 	p.night(rollout.Unhealthy)
 	state, _ := p.roll(p.rollout.Deployed, rollout.Options{Kind: project.Deploy})
-	require.Equal(t, rollout.Unchanged, state)
+	require.Equal(t, rollout.Unhealthy, state)
+	state, _ = p.pull(rollout.Options{})
+	require.Equal(t, rollout.Unhealthy, state)
 	require.Equal(t, projectreport.RollbackFailed, p.report().Update, "the route still returns errors")
 	p.container("web").program = ""
 	require.Equal(t, projectreport.RolledBack, p.report().Update)
-
+	p.container("web").program = "500"
+	require.Equal(t, projectreport.RolledBack, p.report().Update, "a later failure must not advise restoring the old backup")
+	p.container("web").program = ""
 	_, err := p.roll(p.rollout.Deployed, rollout.Options{Kind: project.Deploy})
 	require.NoError(t, err)
 	require.Empty(t, p.report().Update)
@@ -309,4 +315,49 @@ func TestRollbackHasSpaceAlthoughTheUpdateFillsTheDisk(t *testing.T) {
 	p.night(rollout.RolledBack)
 	require.True(t, reserved[rollout.Starting])
 	require.False(t, reserved[rollout.Reverting])
+}
+
+func TestSilentPortIsReportedIfNothingCanBeRolledBack(t *testing.T) {
+	p := watchedApplication(t)
+	p.stopByHand("cron")
+	p.tick()
+	p.before = func() {
+		if p.rollout.State == rollout.Starting {
+			p.container("web").program = "500"
+		}
+	}
+	state, _ := p.roll(p.file.secret(), rollout.Options{Kind: project.Deploy, Watch: time.Minute})
+	require.Equal(t, rollout.Failed, state)
+	require.Equal(t, projectreport.Failed, p.report().Update)
+	require.Contains(t, p.night(rollout.Unhealthy), "port 80")
+
+	p.container("web").program = ""
+	require.Empty(t, p.report().Update)
+	p.night(rollout.Unchanged)
+}
+
+func TestWarningsLastWhileTheGuestWaitsForItsSecret(t *testing.T) {
+	p := watchedApplication(t)
+	p.publish("app:1", "web", exitsAtOnce)
+	p.night(rollout.RolledBack)
+	p.registryDown = true
+	p.night(rollout.Staging)
+
+	require.NoError(t, os.RemoveAll(p.secrets(project.KeyArchive)))
+	report := p.report()
+	require.Equal(t, projectreport.Findings{{Cause: projectreport.SecretMissing}}, report.Findings)
+	require.Equal(t, projectreport.RolledBack, report.Update)
+	require.True(t, report.PullFailed)
+}
+
+func TestPortsAreProbedTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, began := &Runner{probe: func(context.Context, project.Route) answer {
+			time.Sleep(probeTimeout)
+			return listens
+		}}, time.Now()
+		silent := r.silentPorts(t.Context(), []routeAnswer{{project.Route{Port: 80}, listens}, {project.Route{Port: 81}, serves}})
+		require.Equal(t, projectreport.Findings{{Cause: projectreport.PortSilent, Number: 81}}, reported(silent))
+		require.Equal(t, probeTimeout, time.Since(began))
+	})
 }

@@ -36,6 +36,8 @@ func updateCondition(r *projectreport.Report) metav1.Condition {
 		c.Reason, c.Message = fault.ReasonUpdateRolledBack, "an update was rolled back, because "+r.Failure.String()
 	case projectreport.RollbackFailed:
 		c.Reason, c.Message = fault.ReasonRollbackFailed, "the earlier revision does not work either, after an update in which "+r.Failure.String()
+	case projectreport.Failed:
+		c.Reason, c.Message = fault.ReasonUpdateFailed, "there was no revision to return to, after an update in which "+r.Failure.String()
 	default:
 		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, fault.ReasonUpdateUnconfirmed, "the last update has neither passed its watch nor been rolled back"
 	}

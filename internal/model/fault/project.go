@@ -4,7 +4,7 @@ import "time"
 
 // The check controller sets these conditions from the report of a Compose project. Each is absent if there is nothing to say.
 const (
-	// ConditionProjectUpdated is Unknown while an update is watched, and False after its automatic rollback.
+	// ConditionProjectUpdated is Unknown while an update is watched, and False if it has failed that watch.
 	ConditionProjectUpdated = "ProjectUpdated"
 	// ConditionImagesCurrent is False if a registry has newer images, and Unknown if the last pull has failed.
 	ConditionImagesCurrent = "ImagesCurrent"
@@ -16,6 +16,7 @@ const (
 const (
 	ReasonUpdateUnconfirmed = "UpdateUnconfirmed"
 	ReasonUpdateRolledBack  = "UpdateRolledBack"
+	ReasonUpdateFailed      = "UpdateFailed"
 	ReasonRollbackFailed    = "RollbackFailed"
 	ReasonPullFailed        = "PullFailed"
 	ReasonNewerImages       = "NewerImages"
@@ -30,6 +31,11 @@ var projectRules = []Rule{{
 	Group: ConditionProjectUpdated, Problem: Problem{
 		Severity: Warning, Command: "exec NAME -- journalctl -u infra-compose -n 200",
 		Remedy: "The warning ends with the next update that works, or when you deploy the project from its directory. Read the logs of the failed update",
+	},
+}, {
+	When: When{Condition: ConditionProjectUpdated, Status: isFalse, Reason: ReasonUpdateFailed}, Owner: check,
+	Group: ConditionProjectUpdated, Problem: Problem{
+		Severity: Critical, Remedy: "Read the logs, and deploy a correction", Command: "compose NAME logs --tail 50",
 	},
 }, {
 	When: When{Condition: ConditionProjectUpdated, Status: isFalse}, Owner: check,

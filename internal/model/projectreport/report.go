@@ -37,4 +37,9 @@ const (
 	RollingBack    UpdateState = "RollingBack"
 	RolledBack     UpdateState = "RolledBack"
 	RollbackFailed UpdateState = "RollbackFailed"
+	// Failed means that a route's port has failed the watch, and that there is no revision to return to.
+	Failed UpdateState = "Failed"
 )
+
+// Broken reports whether the project has not worked since the update, even if all its containers run.
+func (s UpdateState) Broken() bool { return s == RollbackFailed || s == Failed }
