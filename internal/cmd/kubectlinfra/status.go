@@ -115,7 +115,7 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 	}
 	problems := o.selected(w, subjects)
 	o.notes = slices.DeleteFunc(problem.Notes(w, o.Clock.Now()), func(p problem.Problem) bool { return len(subjects) > 0 && !slices.ContainsFunc(subjects, p.Concerns) })
-	if contracts, err := f.contracts(c); err == nil && contracts.BackupsLackSavedKey(ctx, w) {
+	if contracts, err := f.contracts(c); err == nil && o.output == "" && contracts.BackupsLackSavedKey(ctx, w) {
 		fmt.Fprintln(o.Err, "Warning: "+client.ExportKeyAdvice)
 	}
 	if len(problems) == 0 && o.output == "" {
