@@ -44,7 +44,19 @@ type Result struct {
 	Failure string
 	// Project is the last report of a Compose project's check, or nil.
 	Project *projectreport.Report
+	// Gap is set only for the check of a Compose project.
+	Gap Gap
 }
+
+// Gap is why a guest can have booted unnoticed since its check has last passed.
+type Gap int
+
+// These are the gaps.
+const (
+	NoGap Gap = iota
+	MonitorStarted
+	ConnectionLost
+)
 
 // tally applies a check's thresholds to its attempts.
 type tally struct {
@@ -56,7 +68,7 @@ func (t *tally) count(check *v1alpha1.Check, err error) {
 	if err == nil {
 		t.successes, t.failures = t.successes+1, 0
 		if t.successes >= check.SuccessThreshold {
-			t.Verdict, t.Failure = Passing, ""
+			t.Verdict, t.Failure, t.Gap = Passing, "", NoGap
 		}
 		return
 	}
@@ -120,6 +132,9 @@ func (m *monitor) start(ctx context.Context, startingSince time.Time) {
 func (m *monitor) runCheck(ctx context.Context, i int, startingSince time.Time) {
 	check, starting := &m.plan.checks[i], !startingSince.IsZero()
 	var t tally
+	if isProjectCheck(*check) {
+		t.Gap = MonitorStarted
+	}
 	var failingSince time.Time
 	for next := startingSince.Add(seconds(check.InitialDelaySeconds)); sleepUntil(ctx, next); {
 		began := time.Now()
@@ -132,6 +147,9 @@ func (m *monitor) runCheck(ctx context.Context, i int, startingSince time.Time) 
 		})
 		if ctx.Err() != nil || errors.Is(err, guestlogin.ErrNoCertificate) {
 			continue
+		}
+		if isProjectCheck(*check) && errors.Is(err, errDisconnected) {
+			t.Gap = ConnectionLost
 		}
 		grace := m.grace(err, began)
 		if grace == 0 {

@@ -34,6 +34,13 @@ func (g projectGuest) ExitCode(ctx context.Context, _ []string) (int, error) {
 	return code, nil
 }
 
+// mayBeBooting reports whether a project that had not failed has not passed since a gap, such as a power cut. Its services
+// then have as much time as after a restart. A monitor that a request has started follows the previous one without a gap.
+func mayBeBooting(c *v1alpha1.ComputeContract, results []Result, requested bool) bool {
+	return compute.Reason(c, v1alpha1.ConditionHealthy) != v1alpha1.ReasonCheckFailed &&
+		slices.ContainsFunc(results, func(r Result) bool { return r.Gap == ConnectionLost || r.Gap == MonitorStarted && !requested })
+}
+
 // reportProject applies the report among the results of the checks. Until there is one, the stored conditions stay.
 func (r *Reconciler) reportProject(m *memory, c *v1alpha1.ComputeContract, results []Result) {
 	i := slices.IndexFunc(c.Spec.Checks, isProjectCheck)

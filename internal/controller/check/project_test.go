@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
@@ -53,4 +54,40 @@ func TestOneBackupFollowsEachUpdate(t *testing.T) {
 			require.Equal(t, updates, backups)
 		}
 	})
+}
+
+func TestProjectIsStartingAfterAPowerCut(t *testing.T) {
+	for name, powerCut := range map[string]func(*world){
+		"of the controller's machine": (*world).restart,
+		"of another host": func(w *world) {
+			w.session.end()
+			w.unreachable = true
+			w.pass(2 * time.Minute)
+			w.unreachable = false
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, w *world) {
+				w.stored.Spec.Checks[0].Exec.Command = []string{project.Program, "check"}
+				w.stored.Annotations = map[string]string{v1alpha1.AnnotationRoutePorts: "80"}
+				w.after(time.Minute, metav1.ConditionTrue)
+				w.stored.Annotations[annotation.CheckNow] = "after a deploy"
+				w.after(time.Minute, metav1.ConditionTrue)
+
+				powerCut(w)
+				w.exitCode, w.portClosed = 1, true
+				require.Equal(t, v1alpha1.ReasonChecksPending, w.after(3*time.Minute, metav1.ConditionUnknown).Reason)
+				require.Nil(t, w.stored.Status.UnhealthySince)
+				require.Empty(t, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
+				w.exitCode, w.portClosed = 0, false
+				w.after(time.Minute, metav1.ConditionTrue)
+
+				// A later failure is no start, and another power cut does not hide it.
+				w.exitCode = 1
+				w.after(2*time.Minute, metav1.ConditionFalse)
+				powerCut(w)
+				w.after(3*time.Minute, metav1.ConditionFalse)
+			})
+		})
+	}
 }

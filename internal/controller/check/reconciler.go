@@ -137,7 +137,9 @@ func (r *Reconciler) report(ctx context.Context, m *memory, stored, next *v1alph
 	checks, ports := m.monitor.Results()
 	reportChecks(next, checks, m.requested)
 	r.reportProject(m, next, checks)
-	reportPorts(next, m.plan.ports, ports)
+	if !mayBeBooting(next, checks, m.requested) || allPass(ports) {
+		reportPorts(next, m.plan.ports, ports)
+	}
 	was := meta.FindStatusCondition(stored.Status.Conditions, v1alpha1.ConditionHealthy)
 	is := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionHealthy)
 	writtenAt, delay := m.writtenAt, m.messageDelay
