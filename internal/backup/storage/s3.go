@@ -20,12 +20,12 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
 // S3Config describes a location in an S3 bucket. Nothing is read from the environment.
 type S3Config struct {
 	// URL has the form https://HOST[:PORT]/BUCKET[/PREFIX]. The scheme can be http, and restic's prefix "s3:" is accepted.
+	// For the large vendors, the bucket can also be a part of the host, and the scheme is optional.
 	URL             string
 	AccessKeyID     string
 	SecretAccessKey string
@@ -54,7 +54,7 @@ var (
 func NewS3(c S3Config) (Backend, error) {
 	u, bucket, prefix, err := parseS3URL(c.URL)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w; use the form https://HOST/BUCKET/PREFIX", ErrInvalidLocation, err)
+		return nil, invalidURL(err)
 	}
 	id, secret, region := strings.TrimSpace(c.AccessKeyID), strings.TrimSpace(c.SecretAccessKey), strings.TrimSpace(c.Region)
 	switch {
@@ -91,37 +91,6 @@ func matchKeys(keys ...string) *regexp.Regexp {
 		patterns = append(patterns, pattern)
 	}
 	return regexp.MustCompile(strings.Join(patterns, "|"))
-}
-
-// parseS3URL never quotes the whole URL, because a user can have put keys into it.
-func parseS3URL(raw string) (u *url.URL, bucket, prefix string, err error) {
-	raw = strings.TrimSpace(raw)
-	if rest, ok := strings.CutPrefix(raw, "s3:"); ok && !strings.HasPrefix(rest, "//") {
-		if raw = rest; !strings.Contains(rest, "://") {
-			raw = "https://" + rest
-		}
-	}
-	if strings.ContainsAny(raw, "@?#") {
-		return nil, "", "", errors.New("the url must not contain keys, a query or a fragment")
-	}
-	if u, err = url.Parse(raw); err != nil {
-		return nil, "", "", errors.New("the url is malformed")
-	}
-	if u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" {
-		return nil, "", "", errors.New("the url must start with https:// or http:// and the server's name")
-	}
-	bucket, prefix, _ = strings.Cut(strings.TrimSuffix(strings.TrimPrefix(u.Path, "/"), "/"), "/")
-	switch {
-	case bucket == "":
-		return nil, "", "", errors.New("the url names no bucket")
-	case s3utils.CheckValidBucketName(bucket) != nil:
-		return nil, "", "", fmt.Errorf("the url has the invalid bucket name %.70q", bucket)
-	case prefix == "":
-		return u, bucket, "", nil
-	case checkName(prefix) != nil || len(prefix) > 400:
-		return nil, "", "", fmt.Errorf("the url has the invalid prefix %.70q", prefix)
-	}
-	return u, bucket, prefix + "/", nil
 }
 
 // fail describes an error without the server's message, which is untrusted and can repeat a key.
