@@ -118,6 +118,8 @@ var verdicts = []struct {
 		"RelayUnavailable RelayPortTaken DataDiskFull", "Ending"},
 	{onOffer, "ProviderReady=False", "HostDiskFull HypervisorUnavailable", ""},
 	{onOffer, "ImagesReady=False", "ImageUnavailable", ""},
+	{onOffer, "DiskAvailable=False", "HostDiskAlmostFull", ""},
+	{onOffer, "MemoryAvailable=False", "HostOutOfMemory", ""},
 	{onOffer, "RecoveryNeeded=True", "DeploymentMissing UnknownClaimant DrainMissed EvictionMissed LedgerAhead", ""},
 	{onOffer, "Isolated=False", "", "KVMUnavailable Unconfined RestartRequired"},
 	{onOffer, "WarmPoolReady=True", "", "Filled"},

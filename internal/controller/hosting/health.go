@@ -3,6 +3,7 @@ package hosting
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting/decision"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -40,17 +42,27 @@ type healthReconciler struct {
 	clock     clock.PassiveClock
 }
 
-// Reconcile updates the conditions ProviderReady and ImagesReady of an offer, and its platforms.
+// warner is a provider that reports when its host is short of a resource. Each method returns nil if it is not.
+type warner interface {
+	DiskWarning(ctx context.Context) *provider.Problem
+	MemoryWarning() *provider.Problem
+}
+
+// Reconcile updates the conditions that describe an offer's provider, and its platforms.
 func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt time.Time, err error) {
 	o := r.offer(k)
 	if o == nil {
 		return time.Time{}, nil
 	}
-	var problems map[string]*provider.Problem
+	problems := map[string]*provider.Problem{}
 	p, host, prefix := r.providers[o.Spec.Provider], "", ""
 	checker, checks := p.(provider.HealthChecker)
 	if checks {
-		problems, requeueAt = problemsOf(ctx, checker, o), r.clock.Now().Add(healthInterval)
+		maps.Copy(problems, problemsOf(ctx, checker, o))
+		if w, ok := p.(warner); ok {
+			problems[view.ConditionDiskAvailable], problems[view.ConditionMemoryAvailable] = w.DiskWarning(ctx), w.MemoryWarning()
+		}
+		requeueAt = r.clock.Now().Add(healthInterval)
 		if p.OwnDisk() {
 			host, prefix = r.host, fmt.Sprintf("on host %s, ", r.host)
 		}
@@ -59,7 +71,7 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 	if next.Status.ReportedBy == nil {
 		next.Status.ReportedBy = map[string]string{}
 	}
-	for _, kind := range []string{v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady} {
+	for _, kind := range []string{v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, view.ConditionDiskAvailable, view.ConditionMemoryAvailable} {
 		// Several hosts can run the same provider. As long as the offer's spec is unchanged, only
 		// the host that reported a problem may change that report.
 		was := meta.FindStatusCondition(o.Status.Conditions, kind)

@@ -48,7 +48,7 @@ func ApplyReport(c *v1alpha1.ComputeContract, r Report, now time.Time) {
 	}
 	setEvent(conditions, r.KilledAt, now, metav1.Condition{
 		Type: v1alpha1.ConditionMemoryPressure, Reason: v1alpha1.ReasonOutOfMemory,
-		Message: "the kernel has killed a process, because the guest or a service with its own limit ran out of memory",
+		Message: "the kernel has killed a process, because the guest, its host or a service with its own limit ran out of memory",
 	})
 	setEvent(conditions, r.CrashedAt, now, metav1.Condition{
 		Type: v1alpha1.ConditionGuestCrashed, Reason: v1alpha1.ReasonCrashed,

@@ -9,6 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
+// These conditions of a ComputeOffer are False while its host is short of a resource, and otherwise absent. They do not pause bidding.
+const ConditionDiskAvailable, ConditionMemoryAvailable = "DiskAvailable", "MemoryAvailable"
+
 // FailingConditions returns the conditions of an offer that report a fault, one for each reason.
 func FailingConditions(o *v1alpha1.ComputeOffer) (found []metav1.Condition) {
 	if meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionReady) == nil {
@@ -20,7 +23,7 @@ func FailingConditions(o *v1alpha1.ComputeOffer) (found []metav1.Condition) {
 	for _, c := range o.Status.Conditions {
 		var failing bool
 		switch c.Type {
-		case v1alpha1.ConditionReady, v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, v1alpha1.ConditionIsolated:
+		case v1alpha1.ConditionReady, v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, v1alpha1.ConditionIsolated, ConditionDiskAvailable, ConditionMemoryAvailable:
 			failing = c.Status != metav1.ConditionTrue
 		case v1alpha1.ConditionRecoveryNeeded:
 			failing = c.Status == metav1.ConditionTrue

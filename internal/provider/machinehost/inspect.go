@@ -29,6 +29,9 @@ func (*Host) Inspect(dir string) supervisor.Report {
 	return r
 }
 
+// NewGuestBytes implements supervisor.Pauser. Debian with Docker and a small project takes 1.2 GiB.
+func (*Host) NewGuestBytes() int64 { return 2 << 30 }
+
 // terminalCodes matches the escape sequences that firmware and init systems print.
 var terminalCodes = regexp.MustCompile(`\x1b(\[[\x30-\x3f]*[\x20-\x2f]*[\x40-\x7e]|[\x20-\x2f]*[\x30-\x7e])`)
 

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ type failedCheck struct {
 // includes the Kind's problems.
 func (p *Provider) Health(ctx context.Context, images []string) []provider.Problem {
 	var problems []provider.Problem
-	for _, problem := range []*provider.Problem{p.volumeProblem(), p.checkProblem(ctx)} {
+	for _, problem := range []*provider.Problem{cmp.Or(p.volumeProblem(), p.admissionProblem(ctx)), p.checkProblem(ctx)} {
 		if problem != nil {
 			problems = append(problems, *problem)
 		}
@@ -61,7 +62,11 @@ func (p *Provider) volumeProblem() *provider.Problem {
 		return problem
 	}
 	if missing, err := p.shortage(); err == nil && missing > 0 {
-		return p.diskProblem(syscall.ENOSPC)
+		problem := p.diskProblem(syscall.ENOSPC)
+		if _, err := os.Stat(p.config.ReserveFile); err == nil {
+			problem.Message += "; to let paused guests continue while you delete files in them, run on the host: sudo rm " + printable.ShellQuote(p.config.ReserveFile)
+		}
+		return problem
 	}
 	return nil
 }

@@ -61,3 +61,15 @@ type Warmer interface {
 	// be repeated. If the call fails, the guest is restarted.
 	HandOver(ctx context.Context, g *Guest) error
 }
+
+// Pauser is a Kind whose guests are all paused when the volume is full.
+type Pauser interface {
+	// NewGuestBytes estimates how much a guest writes to the volume until it works.
+	NewGuestBytes() int64
+}
+
+// MemorySharer is a Kind whose guests can together ask for more memory than the host has.
+type MemorySharer interface {
+	// MemoryShortages returns how often they have reached their common limit since the host has booted.
+	MemoryShortages() int64
+}

@@ -39,6 +39,8 @@ type Config struct {
 	// guests. The next provider restarts the guests with the same disks, host keys and ports. If
 	// StopGuestsOnExit is false, the guests keep running and the next provider takes them over.
 	StopGuestsOnExit bool
+	// ReserveFile, if it exists, is a file on the same volume that the owner can delete when the volume is full.
+	ReserveFile string
 	// Clock defaults to the real clock.
 	Clock clock.PassiveClock
 	// Step, if set, is called with the name of each change after the change is made. Tests use it to simulate
@@ -61,6 +63,8 @@ type Provider struct {
 	populated   atomic.Bool
 	kept        keptCache
 	failedCheck atomic.Pointer[failedCheck]
+	// lowOnDisk is true while DiskWarning reports a problem.
+	lowOnDisk atomic.Bool
 
 	ctx  context.Context // controls the lifetime of the watches
 	stop context.CancelFunc

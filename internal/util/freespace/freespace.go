@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package freespace defines how much of a file system guests must leave free.
+// Package freespace defines how much of a file system and of the memory guests must leave free.
 package freespace
 
 import "syscall"

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/provider/machine"
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
 )
 
 const (
@@ -65,7 +66,7 @@ func createGroups(root int, spec *machine.Spec) (*groups, error) {
 			}
 		}
 	}
-	errs := []error{g.limit(spec, hasSwap()), g.limitAll(), restrictDevices(g.Unified), os.Chmod(g.Unified, 0o755)} //nolint:gosec // the standard mode, whatever the umask is
+	errs := []error{g.limit(spec, hasSwap()), g.limitAll(), g.limitMemoryOfAll(), restrictDevices(g.Unified), os.Chmod(g.Unified, 0o755)} //nolint:gosec // the standard mode, whatever the umask is
 	for _, name := range []string{".", "cgroup.procs", "cgroup.threads", "cgroup.subtree_control"} {
 		errs = append(errs, os.Chown(filepath.Join(g.Unified, name), root, root))
 	}
@@ -155,6 +156,23 @@ func (g *groups) limitAll() error {
 		available = min(available, n)
 	}
 	return os.WriteFile(filepath.Dir(g.of("pids"))+"/pids.max", []byte(strconv.FormatInt(available/2, 10)), 0)
+}
+
+// limitMemoryOfAll keeps memory for the host. If the guests together run out, the kernel then kills one of their processes.
+func (g *groups) limitMemoryOfAll() error {
+	var info unix.Sysinfo_t
+	if err := unix.Sysinfo(&info); err != nil {
+		return err
+	}
+	file, limit := "/memory.max", freespace.MemoryForGuests(int64(info.Totalram)*int64(info.Unit))
+	if g.Legacy["memory"] != "" {
+		file = "/memory.limit_in_bytes"
+	}
+	err := os.WriteFile(filepath.Dir(g.of("memory"))+file, []byte(strconv.FormatInt(limit, 10)), 0)
+	if errors.Is(err, unix.EBUSY) { // The guests of an earlier release use more. The next start tries again.
+		return nil
+	}
+	return err
 }
 
 // of returns the guest's directory for a controller.

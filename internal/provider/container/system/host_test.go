@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -119,4 +120,18 @@ func TestOnlyADirectoryIsAMountPoint(t *testing.T) {
 		require.NoError(t, os.Symlink(t.TempDir(), root+name))
 		require.ErrorContains(t, checkMountPoints(root), name+" on the guest's disk is not a directory")
 	}
+}
+
+func TestAllGuestsTogetherLeaveMemoryForTheHost(t *testing.T) {
+	g := fakeGroups(t)
+	require.NoError(t, os.WriteFile(g.Unified+"/../memory.max", nil, 0o600))
+	require.NoError(t, g.limitMemoryOfAll())
+	text, err := os.ReadFile(g.Unified + "/../memory.max")
+	require.NoError(t, err)
+	limit, err := strconv.ParseUint(string(text), 10, 64)
+	require.NoError(t, err)
+	var host unix.Sysinfo_t
+	require.NoError(t, unix.Sysinfo(&host))
+	require.LessOrEqual(t, limit, host.Totalram-768<<20)
+	require.GreaterOrEqual(t, limit, host.Totalram/2)
 }
