@@ -53,7 +53,7 @@ ovmf                         qemu                              /usr/share/OVMF
 crun                         qemu                              crun
 docker-registry              qemu                              docker-registry
 shellcheck                   e2e                               shellcheck
-openssh-server               standalone,relay                  /usr/sbin/sshd
+openssh-server               test,standalone,relay             /usr/sbin/sshd
 chromium                     console,standalone                chromium
 caddy                        standalone,webapps                caddy
 pebble                       standalone                        pebble

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -31,6 +32,8 @@ type Client struct {
 	// API is the typed client for socialweb.computer.
 	API     typed.SocialwebV1alpha1Interface
 	hosting hosting.HostingV1alpha1Interface
+	// DialGuest opens the connections to guests. If it is nil, they start at this computer.
+	DialGuest Dialer
 	// failFast limits the retries of reads. See FailFast.
 	failFast bool
 	// cached makes Get and Each read the server's cache. See ReadOrUseCache.
@@ -38,6 +41,9 @@ type Client struct {
 	// blockedTimeout replaces the constant of the same name in tests.
 	blockedTimeout time.Duration
 }
+
+// Dialer opens a TCP connection.
+type Dialer = func(ctx context.Context, network, address string) (net.Conn, error)
 
 // New returns a client for the workspace that config selects.
 func New(config *rest.Config) (*Client, error) {

@@ -13,6 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/client/remote"
+	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -79,10 +81,10 @@ func hasHistory(d *Deployment, contract string) bool {
 }
 
 // RefreshReports asks the subjects' guests for their reports, which the stored conditions repeat only for a guest
-// with checks or backups. It returns the guests that have not answered before ctx has ended, and keeps their conditions.
-func (c *Client) RefreshReports(ctx context.Context, w *problem.Workspace, subjects []problem.Subject, now time.Time) (silent []string) {
+// with checks or backups. It returns a warning for each guest that has not answered before ctx has ended, and keeps its conditions.
+func (c *Client) RefreshReports(ctx context.Context, w *problem.Workspace, subjects []problem.Subject, now time.Time) (warnings []string) {
 	var reads sync.WaitGroup
-	var mu sync.Mutex // guards silent
+	var mu sync.Mutex // guards warnings
 	for name, stored := range w.Contracts {
 		subject := w.SubjectOfContract(name)
 		if !compute.Held(stored) || compute.Unreachable(stored) || !slices.ContainsFunc(subjects, subject.Concerns) {
@@ -97,12 +99,22 @@ func (c *Client) RefreshReports(ctx context.Context, w *problem.Workspace, subje
 			case errors.Is(err, ErrGuestUnreachable):
 				mu.Lock()
 				defer mu.Unlock()
-				silent = append(silent, path.Join(subject.Name, subject.Contract))
+				warnings = append(warnings, explainSilence(path.Join(subject.Name, subject.Contract), cc.Status.Endpoint, err))
 			}
 		})
 	}
 	reads.Wait()
-	return silent
+	return warnings
+}
+
+func explainSilence(name, endpoint string, err error) string {
+	if failure, ok := errors.AsType[*remote.Error](err); ok {
+		return fmt.Sprintf("%s has not been asked, because %v", name, failure)
+	}
+	if _, ok := errors.AsType[*guestclient.ConnectError](err); ok {
+		return fmt.Sprintf("the port of %s at %s cannot be reached. Check the firewalls on the way. If the guest runs on your server, use --server ssh://USER@HOST.", name, endpoint)
+	}
+	return name + " does not answer although its port is open, so it may have run out of memory. If that lasts, restart it."
 }
 
 // Dismiss stops a loss from being a problem. It updates both the server and the workspace.

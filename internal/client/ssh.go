@@ -37,6 +37,8 @@ type SSHAccess struct {
 	Certificate   string
 	// Notice is the host's announcement of the guest's end, if there is one.
 	Notice string
+	// Dial is Client.DialGuest.
+	Dial Dialer
 }
 
 // SSHAccess requests a certificate for key that is valid for the current guest of a contract.
@@ -71,7 +73,7 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 	if err != nil {
 		return nil, fmt.Errorf("the guest of %s is unusable: %w; to get another guest: %s", g, err, g.replaceAdvice())
 	}
-	a.Notice = notice
+	a.Notice, a.Dial = notice, c.DialGuest
 	return a, nil
 }
 
@@ -137,6 +139,9 @@ func NewSSHAccess(s *v1alpha1.SSHCertificateRequestStatus) (*SSHAccess, error) {
 	return a, nil
 }
 
+// Endpoint returns the guest's address and port.
+func (a *SSHAccess) Endpoint() string { return net.JoinHostPort(a.Address, strconv.Itoa(int(a.Port))) }
+
 // KnownHosts returns a known_hosts file that lists the guest's keys under the given host alias. It
 // re-encodes the keys, which drops any comments, options and extra lines.
 func (a *SSHAccess) KnownHosts(alias string) []byte {
@@ -150,7 +155,7 @@ func (a *SSHAccess) KnownHosts(alias string) []byte {
 // GuestConfig returns the settings for a login with Go's SSH client. The argument is the private
 // key from GenerateSSHKey. GuestConfig also returns the certificate.
 func (a *SSHAccess) GuestConfig(private []byte) (guestclient.Config, *ssh.Certificate, error) {
-	config := guestclient.Config{Endpoint: net.JoinHostPort(a.Address, strconv.Itoa(int(a.Port))), User: a.User}
+	config := guestclient.Config{Endpoint: a.Endpoint(), User: a.User, DialContext: a.Dial}
 	for _, key := range a.HostKeys {
 		config.HostKeys = append(config.HostKeys, string(ssh.MarshalAuthorizedKey(key)))
 	}

@@ -50,19 +50,11 @@ func BenchmarkDeploy(b *testing.B) {
 	idle[1] = measure.Times{p.idleCPU(b)}
 	p.ssh(b, "systemctl kill -s CONT infra-compose")
 
-	compare := func(what, baseline, goal string, times []measure.Times) measure.Row {
-		ours, theirs := times[0].Median(), times[1].Median()
-		row := measure.Row{
-			What: what, Ours: measure.Round(ours).String(), Theirs: fmt.Sprintf("%s: %s", baseline, measure.Round(theirs)), Ratio: ours.Seconds() / theirs.Seconds(), Goal: goal,
-		}
-		row.Log(b)
-		return row
-	}
 	rows := []measure.Row{
-		compare("Interruption by an update", "docker compose up", "≤ 1.2", updates),
-		compare("Unchanged deploy", "exec", "≤ 2", quick),
-		compare("Duration of an update", "docker compose up --wait", measure.Allowing(durations[1].Median(), 1500*time.Millisecond), durations),
-		compare("CPU time of an idle minute", "Docker alone", "≤ 1.5", idle),
+		compareMedians(b, "Interruption by an update", "docker compose up", "≤ 1.2", updates),
+		compareMedians(b, "Unchanged deploy", "exec", "≤ 2", quick),
+		compareMedians(b, "Duration of an update", "docker compose up --wait", measure.Allowing(durations[1].Median(), 1500*time.Millisecond), durations),
+		compareMedians(b, "CPU time of an idle minute", "Docker alone", "≤ 1.5", idle),
 	}
 	if *reportPath != "" {
 		require.NoError(b, measure.Report(*reportPath, machine, &measure.Section{Title: measure.Compose, Rows: rows, Intro: fmt.Sprintf("Measured on %s.", machine)}))
@@ -98,4 +90,13 @@ func (p *project) interruption(update func(round int)) measure.Side {
 		probe.Wait()
 		return longest, nil
 	}
+}
+
+func compareMedians(b *testing.B, what, baseline, goal string, times []measure.Times) measure.Row {
+	ours, theirs := times[0].Median(), times[1].Median()
+	row := measure.Row{
+		What: what, Ours: measure.Round(ours).String(), Theirs: fmt.Sprintf("%s: %s", baseline, measure.Round(theirs)), Ratio: ours.Seconds() / theirs.Seconds(), Goal: goal,
+	}
+	row.Log(b)
+	return row
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/remote"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -30,7 +31,7 @@ const (
 
 // Observe implements Installation.
 func (l *Live) Observe(ctx context.Context, f *recoverplan.Facts) (*Offer, error) {
-	for _, read := range []func(context.Context, *recoverplan.Facts) error{l.readAccount, l.readObjects, probe} {
+	for _, read := range []func(context.Context, *recoverplan.Facts) error{l.readAccount, l.readObjects, l.probe} {
 		if err := read(ctx, f); err != nil {
 			return nil, err
 		}
@@ -97,7 +98,7 @@ func (l *Live) readObjects(ctx context.Context, f *recoverplan.Facts) error {
 }
 
 // probe finds the guests that present their host keys. It offers them only a new key, which they refuse.
-func probe(ctx context.Context, f *recoverplan.Facts) error {
+func (l *Live) probe(ctx context.Context, f *recoverplan.Facts) error {
 	private, _, err := client.GenerateSSHKey()
 	if err != nil {
 		return err
@@ -114,7 +115,10 @@ func probe(ctx context.Context, f *recoverplan.Facts) error {
 		probes.Go(func() error {
 			limited, cancel := context.WithTimeout(ctx, probeTimeout)
 			defer cancel()
-			conn, err := guestclient.Dial(limited, guestclient.Config{Endpoint: receipt.Endpoint, HostKeys: receipt.HostKeys, Signer: signer})
+			conn, err := guestclient.Dial(limited, guestclient.Config{Endpoint: receipt.Endpoint, HostKeys: receipt.HostKeys, Signer: signer, DialContext: l.DialGuest})
+			if failure, ok := errors.AsType[*remote.Error](err); ok && failure.Step != remote.StepGuest {
+				return failure // It says nothing about the guest.
+			}
 			if answers[i] = err == nil || errors.Is(err, guestclient.ErrLogin); err == nil {
 				_ = conn.Close() // It has served its purpose.
 			}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/remote"
 )
 
 const (
@@ -57,7 +58,10 @@ func messageAndExitCode(err error) (string, int) {
 func errorMessage(err error) string {
 	var status apierrors.APIStatus
 	var dial *url.Error
+	var step *remote.Error
 	switch {
+	case errors.As(err, &dial) && errors.As(dial, &step): // The URL is a placeholder.
+		return "error: " + step.Error()
 	case client.IsNotServed(err):
 		return fmt.Sprintf("error: the cluster that the kubeconfig selects does not serve this API: %v\n%s", err, kubeconfigAdvice)
 	case clientcmd.IsEmptyConfig(err):

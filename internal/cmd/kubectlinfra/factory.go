@@ -24,6 +24,7 @@ type factory struct {
 	ephemeral           bool
 	plc                 string
 	overrides           clientcmd.ConfigOverrides
+	server              *serverLogin
 	// warnings receives the API server's warnings.
 	warnings io.Writer
 	// If warningHandler is set, it receives the warnings instead.
@@ -41,11 +42,18 @@ func newFactory(fs *pflag.FlagSet, warnings io.Writer) *factory {
 	fs.StringVar(&f.plc, "plc-url", "", "URL of the did:plc directory. Defaults to https://plc.directory. If you set it, "+
 		"the plugin also reads accounts at private addresses.")
 	clientcmd.BindOverrideFlags(&f.overrides, fs, clientcmd.RecommendedConfigOverrideFlags(""))
+	fs.Lookup(clientcmd.FlagAPIServer).Usage = "The address of the API server. With ssh://USER@HOST, the plugin reaches the standalone service on that machine, and its guests, over SSH. " +
+		"Without --kubeconfig and --context, such an address defaults to $" + serverVariable + "."
 	return f
 }
 
 // client returns a client for the cluster that the global flags select.
 func (f *factory) client() (*client.Client, error) {
+	if server, err := f.sshServer(); err != nil {
+		return nil, err
+	} else if server != "" {
+		return f.clientThrough(server, f.overrides)
+	}
 	return f.connect(clientcmd.NewNonInteractiveDeferredLoadingClientConfig(f.rules(), &f.overrides))
 }
 

@@ -30,6 +30,8 @@ type Streams struct {
 
 	// rawOut and rawErr are Out and Err without the escaping that Run adds.
 	rawOut, rawErr io.Writer
+	// server is set by Run.
+	server *serverLogin
 	// dialDNS replaces the system's nameserver in tests.
 	dialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -51,6 +53,8 @@ func Run(ctx context.Context, args []string, s Streams) int {
 	out, errOut := &printable.Writer{To: s.Out}, &printable.Writer{To: s.Err}
 	defer func() { _, _ = out.Flush(), errOut.Flush() }()
 	s.rawOut, s.rawErr, s.Out, s.Err = s.Out, s.Err, out, s.withCommandName(errOut)
+	s.server = &serverLogin{command: ctx, completing: len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)}
+	defer s.server.close()
 	root := newRoot(s)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
@@ -87,7 +91,7 @@ func newRoot(s Streams) *cobra.Command {
 		return fmt.Errorf("%w\nSee '%s --help' for usage.", err, cmd.CommandPath()) //nolint:revive,staticcheck // this is kubectl's format
 	})
 	f := newFactory(root.PersistentFlags(), s.Err)
-	f.dialDNS = s.dialDNS
+	f.dialDNS, f.server = s.dialDNS, s.server
 	var logs flag.FlagSet
 	klog.InitFlags(&logs)
 	root.PersistentFlags().AddGoFlag(logs.Lookup("v"))
@@ -100,7 +104,7 @@ func newRoot(s Streams) *cobra.Command {
 		}},
 		{"Data commands", []*cobra.Command{newBackup(f, s), newBackups(f, s), newRestore(f, s), newMove(f, s), newResize(f, s)}},
 		{"Web service commands", []*cobra.Command{newExpose(f, s), newShare(f, s)}},
-		{"File transfer and SSH commands", []*cobra.Command{newSCP(f, s), newSFTP(f, s), newSSHConfig(f, s), newSSHPrepare(f)}},
+		{"File transfer and SSH commands", []*cobra.Command{newSCP(f, s), newSFTP(f, s), newSSHConfig(f, s), newSSHPrepare(f), newSSHProxy(f, s), newServeStdio(f, s)}},
 		{"Account and record commands", []*cobra.Command{newLogin(f, s), newOAuthClient(f, s), newRecord(f, s), newAgree(f, s)}},
 		{"Recovery commands", []*cobra.Command{
 			newRecover(f, s), newRecoveryKey(f, s), newOrphans(f, s), newAdopt(f, s), newResume(f, s), newTakeover(f, s), newAcceptAddress(f, s),

@@ -1,6 +1,7 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -168,7 +169,7 @@ func (r *runSession) connect(ctx context.Context, d *client.Deployment) (outcome
 	case log.neverLoggedIn() && log.permanent():
 		return refused, l.explain(ctx, &exit{code: sshFailed, err: fmt.Errorf("failed to log in: %s", strings.Join(log.errors(), "\n"))})
 	case log.neverLoggedIn():
-		return unavailable, failure("failed to connect to the guest")
+		return unavailable, cmp.Or(l.serverFailure(), failure("failed to connect to the guest"))
 	case ctx.Err() != nil || log.interrupted():
 		return canceled, err
 	}

@@ -17,6 +17,9 @@ const explainTimeout = 3 * time.Second
 // prints only "Permission denied". This method therefore logs in again with the guest agent's own
 // client, which receives the guest's time.
 func (l *sshLogin) explain(ctx context.Context, failure error) error {
+	if err := l.serverFailure(); err != nil {
+		return err
+	}
 	result, ok := errors.AsType[*exit](failure)
 	// Do not diagnose a failure that occurs more than a minute after the certificate was issued. A
 	// certificate normally expires during a long session, and that expiry would be mistaken for a

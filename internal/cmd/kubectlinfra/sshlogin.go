@@ -37,6 +37,8 @@ type sshLogin struct {
 	created time.Time
 	// useAgent makes the user's SSH agent available, which agent forwarding requires.
 	useAgent bool
+	// socket is nil if OpenSSH connects to the guest directly.
+	socket *guestSocket
 }
 
 // newSSHLogin prepares a login to the guest of a contract. The caller must close it.
@@ -61,13 +63,29 @@ func newSSHLogin(ctx context.Context, c *client.Client, g client.GuestRef) (*ssh
 		os.WriteFile(l.files.certificate, []byte(a.Certificate), 0o600),
 		os.WriteFile(l.files.knownHosts, a.KnownHosts(loginAlias), 0o600),
 	)
+	if err == nil && a.Dial != nil {
+		l.socket, err = listenForGuest(ctx, dir, a)
+	}
 	if err != nil {
 		return nil, errors.Join(err, l.close())
 	}
 	return l, nil
 }
 
-func (l *sshLogin) close() error { return os.RemoveAll(l.dir) }
+func (l *sshLogin) close() error {
+	if l.socket != nil {
+		l.socket.close()
+	}
+	return os.RemoveAll(l.dir)
+}
+
+// serverFailure returns why the server has not connected OpenSSH to the guest, or nil.
+func (l *sshLogin) serverFailure() error {
+	if l.socket == nil || l.socket.failure.Load() == nil {
+		return nil
+	}
+	return &exit{code: sshFailed, err: *l.socket.failure.Load()}
+}
 
 // options returns the options for ssh, scp and sftp. The user's own settings for reaching a host,
 // such as ProxyJump, still apply. Connection sharing is disabled. Different guests can have the
@@ -76,6 +94,9 @@ func (l *sshLogin) options() []string {
 	settings := append(sshSettings(l.SSHAccess, loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
 	if !l.useAgent {
 		settings = append(settings, "IdentityAgent=none")
+	}
+	if l.socket != nil {
+		settings = append(settings, l.socket.setting, "ProxyUseFdpass=no")
 	}
 	var options []string
 	for _, s := range settings {

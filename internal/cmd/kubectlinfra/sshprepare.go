@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/remote"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
@@ -36,9 +38,7 @@ func newSSHPrepare(f *factory) *cobra.Command {
 		Hidden: true,
 		Args:   cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, cancel := context.WithTimeout(cmd.Context(), prepareTimeout)
-			defer cancel()
-			return sshDomain{dir: args[0]}.prepare(ctx, f, strings.ToLower(args[1]))
+			return sshDomain{dir: args[0]}.prepare(cmd.Context(), f, strings.ToLower(args[1]))
 		},
 	}
 }
@@ -56,9 +56,13 @@ func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 		return fmt.Errorf("the files in %s are damaged: %w: run kubectl infra ssh-config --domain=%s again", d.dir, err, d.name())
 	}
 	deployments, contracts, err := source.connect(f)
-	if err != nil {
+	if _, unreachable := errors.AsType[*remote.Error](err); unreachable {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("%w: run kubectl infra ssh-config --domain=%s --overwrite with the right context, and with --file if you used it before", err, d.name())
 	}
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
+	defer cancel()
 	var found *client.Deployment
 	err = deployments.ReadOrUseCache(f.warnings, func(c *client.Client) (err error) {
 		found, err = c.Deployment(ctx, t)
@@ -76,9 +80,17 @@ func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 	if err != nil {
 		return err
 	}
+	var proxy []string
+	if a.Dial != nil {
+		setting, err := proxySetting(a.Endpoint(), source.Deployments.Server)
+		if err != nil {
+			return err
+		}
+		proxy = []string{setting, "ProxyUseFdpass=no"}
+	}
 	return d.locked(func() error {
 		d.prune()
-		return d.writeGuest(host, a)
+		return d.writeGuest(host, a, proxy...)
 	})
 }
 
@@ -106,11 +118,11 @@ func (d sshDomain) parseHost(host string) (t client.Target, contract string, err
 // replaced atomically. The guest itself may also be replaced after an ssh process has read its
 // settings. That process never gets the new guest's keys, because each guest's certificate and host
 // keys have unique file names.
-func (d sshDomain) writeGuest(host string, a *client.SSHAccess) error {
+func (d sshDomain) writeGuest(host string, a *client.SSHAccess, extra ...string) error {
 	knownHosts := a.KnownHosts(host)
 	prefix := d.guestPath(knownHosts)
 	files := loginFiles{key: d.keyFile(), certificate: prefix + "-cert.pub", knownHosts: prefix + ".known_hosts"}
-	settings := append([]string{"Match originalhost " + host, "Hostname=" + a.Address}, sshSettings(a, host, files)...)
+	settings := slices.Concat([]string{"Match originalhost " + host, "Hostname=" + a.Address}, sshSettings(a, host, files), extra)
 	if err := errors.Join(atomicfile.Write(files.certificate, []byte(a.Certificate), 0o600), atomicfile.Write(files.knownHosts, knownHosts, 0o600)); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/remote"
 )
 
 // guestSource identifies the clusters in which the guests of an SSH domain are looked up. It
@@ -25,12 +26,15 @@ type guestSource struct {
 type pinnedContext struct {
 	Kubeconfigs []string                  `json:"kubeconfigs"`
 	Overrides   clientcmd.ConfigOverrides `json:"overrides"`
-	// Server is the server's URL. Its path selects the workspace.
+	// Server is the server's URL. Its path selects the workspace. An ssh:// address requires no kubeconfig.
 	Server string `json:"server"`
 }
 
 // String describes the context in messages.
 func (p pinnedContext) String() string {
+	if remote.IsAddress(p.Server) {
+		return p.Server
+	}
 	return fmt.Sprintf("context %q (%s)", p.Overrides.CurrentContext, p.Server)
 }
 
@@ -39,7 +43,11 @@ func (f *factory) pin() (*guestSource, error) {
 	if f.overrides.AuthInfo.Token != "" || f.overrides.AuthInfo.Password != "" {
 		return nil, errors.New("ssh-config does not store --token or --password: add the credentials to a kubeconfig file instead")
 	}
-	deployments, err := pinContext(f.rules(), f.overrides)
+	server, err := f.sshServer()
+	deployments := &pinnedContext{Server: server, Overrides: f.overrides}
+	if server == "" && err == nil {
+		deployments, err = pinContext(f.rules(), f.overrides)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +102,9 @@ func (s *guestSource) connect(f *factory) (deployments, contracts *client.Client
 // path. A different host is an error. The credentials then belong to another server, and must not
 // be sent to the pinned server.
 func (p pinnedContext) connect(f *factory) (*client.Client, error) {
+	if remote.IsAddress(p.Server) {
+		return f.clientThrough(p.Server, p.Overrides)
+	}
 	rules := &clientcmd.ClientConfigLoadingRules{Precedence: p.Kubeconfigs}
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &p.Overrides).ClientConfig()
 	if err != nil {

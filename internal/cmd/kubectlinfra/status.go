@@ -84,6 +84,9 @@ func (f *factory) workspace(ctx context.Context) (*client.Client, *problem.Works
 
 // run returns the problems that remain after any dismissal.
 func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]problem.Problem, error) {
+	if _, err := f.client(); err != nil { // A login to the server can wait for a passphrase.
+		return nil, err
+	}
 	stop := f.reportSlowServer()
 	c, w, err := f.workspace(ctx)
 	stop()
@@ -139,8 +142,8 @@ func (o *statusOptions) refreshReports(ctx context.Context, f *factory, c *clien
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	for _, name := range contracts.RefreshReports(ctx, w, subjects, o.Clock.Now()) {
-		fmt.Fprintf(o.Err, "Warning: %s does not answer from this computer, so it may have run out of memory. If that lasts, restart it.\n", printable.Line(name))
+	for _, warning := range contracts.RefreshReports(ctx, w, subjects, o.Clock.Now()) {
+		fmt.Fprintln(o.Err, "Warning: "+printable.Line(warning))
 	}
 	return nil
 }

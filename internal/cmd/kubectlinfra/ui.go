@@ -67,11 +67,9 @@ func (f *factory) consoleOptions(cmd *cobra.Command, s Streams) (o console.Optio
 	if o.Contracts, err = f.contracts(o.Client); err != nil {
 		return o, err
 	}
-	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(f.rules(), &f.overrides).RawConfig()
-	if err != nil {
+	if o.Context, err = f.contextName(); err != nil {
 		return o, err
 	}
-	o.Context = cmp.Or(f.overrides.CurrentContext, config.CurrentContext)
 	c := o.Client                                               // The console keeps its context, even if the kubeconfig changes.
 	connect := func() (*client.Client, error) { return c, nil } //nolint:unparam // NewIdentities requires this signature
 	if f.plc != "" {
@@ -85,6 +83,15 @@ func (f *factory) consoleOptions(cmd *cobra.Command, s Streams) (o console.Optio
 		return o, err
 	}
 	return o, nil
+}
+
+// contextName returns the name under which the console shows the installation.
+func (f *factory) contextName() (string, error) {
+	if server, err := f.sshServer(); server != "" || err != nil {
+		return server, err
+	}
+	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(f.rules(), &f.overrides).RawConfig()
+	return cmp.Or(f.overrides.CurrentContext, config.CurrentContext), err
 }
 
 // runConsole serves the console, and prints a link now and for each line of the input.

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"socialweb.computer/infra-apiserver/internal/client/remote"
 	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
@@ -100,17 +101,8 @@ func (c *cli) invokingUser() (owner, error) {
 	return owner{u.HomeDir, uid, gid}, nil
 }
 
-// homeKubeconfigs returns the files in a home directory that can receive the kubeconfig, in order of preference.
-func homeKubeconfigs() []string {
-	names := []string{".kube/config", ".kube/infra-apiserver.config"}
-	for i := 2; i < 10; i++ {
-		names = append(names, fmt.Sprintf(".kube/infra-apiserver-%d.config", i))
-	}
-	return names
-}
-
 // copyToHome updates this installation's kubeconfigs in ~/.kube. If there is none, copyToHome
-// creates the first of homeKubeconfigs that does not exist. It returns the advice to print.
+// creates the first of remote.HomeKubeconfigs that does not exist. It returns the advice to print.
 func (c *cli) copyToHome(content []byte) (advice string, err error) {
 	to, err := c.invokingUser()
 	if err != nil {
@@ -129,7 +121,7 @@ func (c *cli) copyToHome(content []byte) (advice string, err error) {
 		}
 	}
 	var targets, unused []string
-	for _, name := range homeKubeconfigs() {
+	for _, name := range remote.HomeKubeconfigs() {
 		if _, err := root.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 			unused = append(unused, name)
 		} else if belongsTo(content, root, name) {

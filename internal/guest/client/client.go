@@ -71,7 +71,7 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 	}
 	conn, err := config.DialContext(ctx, "tcp", config.Endpoint)
 	if err != nil {
-		return nil, unreachable(ctx, err)
+		return nil, &ConnectError{unreachable(ctx, err)}
 	}
 	known, reached := false, false
 	var wrongClock *ClockError

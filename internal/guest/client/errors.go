@@ -40,3 +40,9 @@ func (e *ClockError) Error() string {
 }
 
 func (e *ClockError) Unwrap() error { return ErrClock }
+
+// ConnectError wraps ErrUnreachable if no TCP connection was made. The cause is then outside the guest's own system.
+type ConnectError struct{ Err error }
+
+func (e *ConnectError) Error() string { return e.Err.Error() }
+func (e *ConnectError) Unwrap() error { return e.Err }
