@@ -3,9 +3,12 @@ package repository
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"path"
 	"strings"
+	"sync"
 
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
@@ -32,36 +35,79 @@ func CheckMirror(ctx context.Context, from, to storage.Backend) error {
 	return err
 }
 
-// Mirror copies a repository's files, and reads each one back. It requires no password, and can be repeated. Nothing may
-// write to the source meanwhile.
-func Mirror(ctx context.Context, from, to storage.Backend) error {
-	if err := CheckMirror(ctx, from, to); err != nil {
-		return err
-	}
-	files, err := from.List(ctx, ".")
+// Mirror copies a repository's files, and reads each one back. It requires no password, and can be repeated.
+type Mirror struct {
+	From, To storage.Backend
+	// intact contains the names of the copied files whose content matches their name. Such a file never changes.
+	intact sync.Map
+}
+
+// Begin copies the packs, which are most of a repository. The source may be in use meanwhile. Nothing in the destination
+// refers to these packs yet, so it does no harm if the source drops some of them.
+func (m *Mirror) Begin(ctx context.Context) error {
+	_, err := m.copyParts(ctx, []string{keysDir, configFile, dataDir}, true)
+	return err
+}
+
+// Finish copies the rest, and removes what the source has dropped since Begin. Nothing may write to the source meanwhile.
+func (m *Mirror) Finish(ctx context.Context) error {
+	files, err := m.copyParts(ctx, mirrorOrder, false)
 	if err != nil {
 		return err
 	}
-	size := func(f storage.File) int64 { return mirrorCopies * f.Size }
-	for _, part := range mirrorOrder {
-		var selected []storage.File
-		for _, f := range files {
-			if top, _, _ := strings.Cut(f.Name, "/"); top == part {
-				selected = append(selected, f)
-			}
-		}
-		if err := forEach(ctx, selected, size, func(ctx context.Context, i int) error { return mirrorFile(ctx, from, to, selected[i]) }); err != nil {
+	for _, f := range files {
+		m.intact.Delete(f.Name)
+	}
+	for name := range m.intact.Range {
+		if err := m.To.Remove(ctx, name.(string)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func mirrorFile(ctx context.Context, from, to storage.Backend, f storage.File) error {
-	data, err := from.Load(ctx, f.Name, 0, f.Size+1)
+// copyParts returns all files of the source.
+func (m *Mirror) copyParts(ctx context.Context, parts []string, inUse bool) ([]storage.File, error) {
+	if err := CheckMirror(ctx, m.From, m.To); err != nil {
+		return nil, err
+	}
+	files, err := m.From.List(ctx, ".")
 	if err != nil {
+		return nil, err
+	}
+	size := func(f storage.File) int64 { return mirrorCopies * f.Size }
+	for _, part := range parts {
+		var selected []storage.File
+		for _, f := range files {
+			_, copied := m.intact.Load(f.Name)
+			if top, _, _ := strings.Cut(f.Name, "/"); top == part && !copied {
+				selected = append(selected, f)
+			}
+		}
+		if err := forEach(ctx, selected, size, func(ctx context.Context, i int) error { return m.copyFile(ctx, selected[i], inUse) }); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+func (m *Mirror) copyFile(ctx context.Context, f storage.File, inUse bool) error {
+	data, err := m.From.Load(ctx, f.Name, 0, f.Size+1)
+	if inUse && errors.Is(err, storage.ErrNotFound) {
+		return nil
+	} else if err != nil {
 		return err
 	}
+	if err := saveVerified(ctx, m.To, f, data); err != nil {
+		return err
+	}
+	if fmt.Sprintf("%x", sha256.Sum256(data)) == path.Base(f.Name) {
+		m.intact.Store(f.Name, true)
+	}
+	return nil
+}
+
+func saveVerified(ctx context.Context, to storage.Backend, f storage.File, data []byte) error {
 	if copied, err := to.Load(ctx, f.Name, 0, f.Size+1); err == nil && bytes.Equal(copied, data) {
 		return nil
 	}

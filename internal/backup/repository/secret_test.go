@@ -1,8 +1,12 @@
 package repository
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io/fs"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -94,16 +98,42 @@ func TestInterruptedMirrorHasOnlyCompleteSnapshots(t *testing.T) {
 			}
 			return nil
 		})
-		interrupted := Mirror(t.Context(), f.open().backend, to)
+		interrupted := (&Mirror{From: f.open().backend, To: to}).Finish(t.Context())
 		to.SetFault(nil)
 		copied := f.with(t, to)
 		require.Equal(t, interrupted == nil, len(copied.names(snapshotsDir)) > 0)
-		require.NoError(t, Mirror(t.Context(), f.open().backend, to))
+		require.NoError(t, (&Mirror{From: f.open().backend, To: to}).Finish(t.Context()))
 		requireFiles(t, copied.open(), s, files{"file": "content"})
 		require.Len(t, copied.names(secretsDir), 1)
 		if interrupted == nil {
 			break
 		}
 	}
-	require.ErrorContains(t, Mirror(t.Context(), f.open().backend, newFixture(t).open().backend), "a different repository")
+	require.ErrorContains(t, (&Mirror{From: f.open().backend, To: newFixture(t).open().backend}).Finish(t.Context()), "a different repository")
+}
+
+func TestMirrorFinishesWithOnlyWhatHasChanged(t *testing.T) {
+	f, to := newFixture(t), teststorage.NewMemory()
+	f.backupWithSecret("first")
+	m := &Mirror{From: f.open().backend, To: to}
+	pruned := fmt.Sprintf("%s/00/%x", dataDir, sha256.Sum256([]byte("pruned")))
+	require.NoError(t, m.From.Save(t.Context(), pruned, []byte("pruned")))
+	require.NoError(t, m.Begin(t.Context()))
+	copied := f.with(t, to)
+	early := copied.names(dataDir)
+	require.ElementsMatch(t, f.names(dataDir), early)
+	require.Empty(t, copied.names(snapshotsDir))
+
+	require.NoError(t, m.From.Remove(t.Context(), pruned))
+	later := f.backupWithSecret("second")
+	to.SetFault(func(_ teststorage.Op, name string) error {
+		if name != pruned && slices.ContainsFunc(early, func(pack string) bool { return strings.HasSuffix(name, pack) }) {
+			return fmt.Errorf("%s is transferred again", name)
+		}
+		return nil
+	})
+	require.NoError(t, m.Finish(t.Context()))
+	to.SetFault(nil)
+	require.ElementsMatch(t, f.names(dataDir), copied.names(dataDir))
+	requireFiles(t, copied.open(), later, files{"file": "content"})
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
@@ -76,22 +75,18 @@ func (p *Plan) checkOffer(offer *Offer) {
 		guests++
 		p.checkArchitecture(item, offer)
 		size := guestsize.Effective(offer.Spec.Provider, guestsize.Size(ptr.Deref(item.Declared.Resources, v1alpha1.ComputeResources{})))
-		if largest := offer.Spec.LargestGuest; largest != nil {
-			limit := &hostingv1.OfferedCapacity{CPU: largest.CPU, Memory: largest.Memory, Storage: largest.Storage}
-			if exceeded := exceededLimits("largestGuest", limit, withGuest(hostingv1.OfferedCapacity{}, size)); exceeded != nil {
-				excess = append(excess, exceeded...)
-				continue
-			}
+		if exceeded := client.ExceededSize(offer.ComputeOffer, size); exceeded != nil {
+			excess = append(excess, exceeded...)
+			continue
 		}
-		if all = withGuest(all, size); exceededLimits("capacity", offer.Spec.Capacity, withGuest(admitted, size)) == nil {
-			admitted, fitting = withGuest(admitted, size), append(fitting, Name(item))
+		if all = client.WithGuest(all, size); client.ExceededLimits("capacity", offer.Spec.Capacity, client.WithGuest(admitted, size)) == nil {
+			admitted, fitting = client.WithGuest(admitted, size), append(fitting, Name(item))
 		}
 	}
-	if excess = append(excess, exceededLimits("capacity", offer.Spec.Capacity, all)...); len(fitting) == guests || p.rescue.IgnoreCapacity {
+	if excess = append(excess, client.ExceededLimits("capacity", offer.Spec.Capacity, all)...); len(fitting) == guests || p.rescue.IgnoreCapacity {
 		return
 	}
-	advice := fmt.Sprintf("  To offer more, edit the section offer of standalone.yaml and restart the service. In a cluster, run: kubectl edit computeoffer %s\n"+
-		"  If other hosts will take some of the guests, add --ignore-capacity.", offer.Name)
+	advice := client.CapacityAdvice(offer.ComputeOffer, all) + "\n  If other hosts will take some of the guests, add --ignore-capacity."
 	if len(fitting) > 0 {
 		advice += "\n  To recover only the guests that fit, run: kubectl infra recover " + strings.Join(fitting, " ") + p.rescue.flags()
 	}
@@ -107,30 +102,6 @@ func (r *Rescue) flags() (flags string) {
 		flags += " --new-key"
 	}
 	return flags
-}
-
-func withGuest(used hostingv1.OfferedCapacity, size guestsize.Size) hostingv1.OfferedCapacity {
-	sum := size.Plus(guestsize.Size{CPU: used.CPU, Memory: used.Memory, Storage: used.Storage})
-	return hostingv1.OfferedCapacity{CPU: sum.CPU, Memory: sum.Memory, Storage: sum.Storage, Guests: new(ptr.Deref(used.Guests, 0) + 1)}
-}
-
-// exceededLimits describes each limit in a field of the offer that is too low.
-func exceededLimits(field string, limit *hostingv1.OfferedCapacity, needed hostingv1.OfferedCapacity) (exceeded []string) {
-	if limit == nil {
-		return nil
-	}
-	for _, r := range []struct {
-		name          string
-		limit, needed *resource.Quantity
-	}{{"cpu", limit.CPU, needed.CPU}, {"memory", limit.Memory, needed.Memory}, {"storage", limit.Storage, needed.Storage}} {
-		if r.limit != nil && r.needed != nil && r.needed.Cmp(*r.limit) > 0 {
-			exceeded = append(exceeded, fmt.Sprintf("%s.%s is %s, and must be %s", field, r.name, r.limit, r.needed))
-		}
-	}
-	if guests := ptr.Deref(needed.Guests, 0); limit.Guests != nil && guests > *limit.Guests {
-		exceeded = append(exceeded, fmt.Sprintf("%s.guests is %d, and must be %d", field, *limit.Guests, guests))
-	}
-	return exceeded
 }
 
 // checkArchitecture warns if this machine has another processor than the one that wrote a backup.

@@ -248,6 +248,11 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 	if err != nil {
 		return err
 	}
+	if err := c.CheckOwnRoom(ctx, d.Declared(o.contractName())); err != nil && o.wait && o.dryRun == dryRunNone {
+		return err
+	} else if err != nil { // The request can wait for room.
+		fmt.Fprintf(o.Err, "Warning: %v\n", err)
+	}
 	args := path.Join(d.Name, o.contract) + repeatFlags(cmd.Flags(), serverFlags...)
 	created, err := create(ctx, d, o.dryRun == dryRunServer)
 	switch {

@@ -106,9 +106,12 @@ func (r *deployRun) warnOfUnusedPorts(d *client.Deployment) {
 	}
 }
 
-// checkHosts returns an error if all the hosts that it can find offer only processes.
-func (r *deployRun) checkHosts(ctx context.Context, bidders []string) error {
-	search := &client.OfferSearch{Known: bidders}
+// checkHosts returns an error if all the hosts that it can find offer only processes, or if the user's own one is full.
+func (r *deployRun) checkHosts(ctx context.Context, contract *v1alpha1.Contract) error {
+	if err := r.client.CheckOwnRoom(ctx, contract); err != nil {
+		return err
+	}
+	search := &client.OfferSearch{Known: contract.BidderDIDs}
 	if search.ReadCluster(ctx, r.client, r.options.Contracts) != nil {
 		return nil //nolint:nilerr // an unsuitable guest also reports that it is
 	}
@@ -143,7 +146,7 @@ func (r *deployRun) preview(ctx context.Context, wanted *client.Deployment) (err
 		}
 	}
 	if r.client != nil && r.stored.Infra == nil {
-		if err := r.checkHosts(ctx, wanted.Spec.Contracts[0].BidderDIDs); err != nil {
+		if err := r.checkHosts(ctx, &wanted.Spec.Contracts[0]); err != nil {
 			r.warn("%v", err)
 		}
 	}

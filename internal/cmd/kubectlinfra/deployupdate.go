@@ -49,7 +49,7 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 	var d *client.Deployment
 	if r.stored.Infra != nil {
 		d, err = r.update.Update(ctx, wanted.Declared(client.GuestContract))
-	} else if err = r.checkHosts(ctx, wanted.Spec.Contracts[0].BidderDIDs); err == nil {
+	} else if err = r.checkHosts(ctx, &wanted.Spec.Contracts[0]); err == nil {
 		d, err = r.update.Create(ctx, wanted)
 	}
 	if errors.Is(err, client.ErrSkipped) {

@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 // accounts resolves handles to DIDs. It remembers the handles so that they can be written as
@@ -91,6 +93,11 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if section == "offer" && !remove {
+				if err := confirmWarning(cmd, c.overcommitWarning(config, dids)); err != nil {
+					return err
+				}
+			}
 			document, err := parseYAML(data)
 			if err != nil {
 				return err
@@ -117,6 +124,21 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&remove, "remove", false, "Remove the accounts instead.")
 	return cmd
+}
+
+// confirmWarning prints a warning unless it is empty. At a terminal, it also requires the user's consent.
+func confirmWarning(cmd *cobra.Command, warning string) error {
+	if warning == "" {
+		return nil
+	}
+	if fmt.Fprintln(cmd.ErrOrStderr(), warning); !prompt.IsTerminal(cmd.InOrStdin()) {
+		return nil
+	}
+	fmt.Fprint(cmd.ErrOrStderr(), "Continue anyway? (y/N): ")
+	if yes, err := prompt.Yes(cmd.Context(), cmd.InOrStdin()); !yes {
+		return cmp.Or(err, errors.New("nothing was changed"))
+	}
+	return nil
 }
 
 // addAccounts appends the accounts that a list lacks.

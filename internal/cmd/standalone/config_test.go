@@ -112,17 +112,6 @@ func TestAllowKeepsCommentsAndRejectsBadNames(t *testing.T) {
 	require.Contains(t, string(data), "# Bob's machine")
 }
 
-func TestCapacityFollowsTheMachine(t *testing.T) {
-	c, err := capacityFor(8, 15800<<20, 401<<30)
-	require.NoError(t, err)
-	require.Equal(t, "64 7Gi 200Gi", c.CPU.String()+" "+c.Memory.String()+" "+c.Storage.String())
-	c, err = capacityFor(1, 1900<<20, 13<<30)
-	require.NoError(t, err)
-	require.Equal(t, "1Gi 10Gi", c.Memory.String()+" "+c.Storage.String(), "a guest of the default size must fit")
-	_, err = capacityFor(8, 16<<30, 5<<30)
-	require.ErrorContains(t, err, "5 GiB free")
-}
-
 func TestUpgradeReplacesOnlyTheDefaultImage(t *testing.T) {
 	next := hosting.OfferedImage{Name: "debian-13", Source: "https://example.com/next#sha256=1", Description: "next"}
 	own := hosting.OfferedImage{Name: "debian-13", Source: "https://example.com/own#sha256=2"}

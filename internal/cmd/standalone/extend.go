@@ -8,13 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 )
 
-// extend adds an offer, a request, HTTPS, a storage or a receiver to an existing installation. It keeps the login
-// and the rest of the configuration file.
+// extend adds an offer, a request, HTTPS, a storage or a receiver to an existing installation, or changes its capacity.
+// It keeps the login and the rest of the configuration file. Without such a flag, it finishes an interrupted setup.
 func (s *setup) extend(cmd *cobra.Command, account string) error {
 	ctx, c := cmd.Context(), &s.config
 	old, data, err := s.readConfigForUpdate()
@@ -42,9 +43,12 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 		return err
 	}
 	if s.offer && old.Offer == nil {
-		if err := s.checkHost(ctx); err != nil {
-			return err
-		}
+		err = s.checkHost(ctx)
+	} else if s.capacity != "" {
+		err = s.changeCapacity(old.Offer, s.capacity)
+	}
+	if err != nil {
+		return err
 	}
 	if s.backups != "" {
 		if err := s.chooseBackups(ctx); err != nil {
@@ -76,28 +80,30 @@ func (s *setup) extend(cmd *cobra.Command, account string) error {
 	if err != nil {
 		return err
 	}
+	return s.finishExtension(cmd, old, saved, cmp.Or(names.handles[c.Account], c.Account))
+}
+
+func (s *setup) finishExtension(cmd *cobra.Command, old, saved *Config, account string) error {
 	s.line("Login", "is unchanged. To replace it, run: %s", s.command("login"))
 	s.line("Saved", "%s", s.configPath())
+	s.warnOfOvercommit(&s.report, saved)
+	neverStarted, kubeconfig := !exists(saved.path(endpointFile)) && !exists(saved.path(appliedFile)), ""
+	if neverStarted {
+		kubeconfig = s.installKubeconfig(saved)
+	}
 	if old.Request == nil {
-		s.printRecovery(ctx, saved)
+		s.printRecovery(cmd.Context(), saved)
 	}
-	if !s.restarted {
-		s.restarted, err = s.offerStart(cmd, "Restart the service now? Its guests keep running.", "restart")
-	}
-	if !s.restarted {
-		fmt.Fprintf(s.out, "\nRestart the service%s:\n  %s\n", s.stopFirst(), s.serviceCommand("restart"))
-	}
-	s.printNextSteps(saved, cmp.Or(names.handles[c.Account], c.Account))
+	err := s.offerRestart(cmd, saved)
+	fmt.Fprint(s.out, kubeconfig)
+	s.printNextSteps(saved, account)
 	return err
 }
 
-// checkExtension returns an error unless the flags add a section and leave the other settings alone.
+// checkExtension returns an error if the flags contradict a setting that setup does not change.
 func (s *setup) checkExtension(cmd *cobra.Command, old *Config) error {
-	if addsOffer := s.offer && old.Offer == nil; !addsOffer && (!s.request || old.Request != nil) && !s.changesSettings() {
-		return fmt.Errorf("%s already exists, and setup can add only an offer or a request that it lacks, --https, --backups and --notify-url-file: edit the file, "+
-			"use the commands offer-to, request-from and login, or move the file away to set up again", s.configPath())
-	} else if !addsOffer && s.hostOptions != (hostOptions{}) {
-		return fmt.Errorf("%s already has an offer: remove --provider, --relay, --relay-key, --address, --ports and --image, and edit the file to change the offer", s.configPath())
+	if err := s.checkOfferFlags(old); err != nil {
+		return err
 	}
 	if (s.backups != "" || s.https) && !s.request && old.Request == nil {
 		return errRequiresRequest
@@ -119,6 +125,23 @@ func (s *setup) checkExtension(cmd *cobra.Command, old *Config) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+func (s *setup) checkOfferFlags(old *Config) error {
+	if old.Offer == nil {
+		if !s.offer && s.describesOffer() {
+			return errRequiresOffer
+		}
+		return nil
+	}
+	flags, advice := s.differences(old), ""
+	if len(flags) == 0 {
+		return nil
+	}
+	if slices.Contains(flags, "--address") && old.offersOnlyToItself() {
+		advice = ". Your own guests require no address. " + throughSSH
+	}
+	return fmt.Errorf("%s already has an offer with other settings: remove %s, or edit the file to change the offer%s", s.configPath(), strings.Join(flags, " and "), advice)
 }
 
 // extendedFile returns the configuration file with the new sections. If a section already exists,
@@ -155,16 +178,27 @@ func (s *setup) extendedFile(old *Config, data []byte, names *accounts) ([]byte,
 		setString(root, "backupS3Config", s.config.BackupS3Config)
 	}
 	if s.https {
-		https, err := toNode(s.config.Gateway.HTTPS)
-		if err != nil {
-			return nil, err
-		}
-		child(child(root, "gateway", yaml.MappingNode), "https", yaml.MappingNode).Content = https.Content[0].Content
+		err = setMapping(root, "gateway", "https", s.config.Gateway.HTTPS)
+	}
+	if o := old.Offer; o != nil && s.capacity != "" {
+		err = errors.Join(err, setMapping(root, "offer", "capacity", o.Capacity), setMapping(root, "offer", "largestGuest", o.LargestGuest))
+	}
+	if err != nil {
+		return nil, err
 	}
 	if s.notifyURL != "" {
 		setString(child(root, "notify", yaml.MappingNode), "urlFile", s.config.Notify.URLFile)
 	}
 	return names.format(document)
+}
+
+// setMapping replaces a key of a section with the fields of a struct.
+func setMapping(root *yaml.Node, section, key string, value any) error {
+	node, err := toNode(value)
+	if err == nil {
+		child(child(root, section, yaml.MappingNode), key, yaml.MappingNode).Content = node.Content[0].Content
+	}
+	return err
 }
 
 // setString sets a key of a mapping, or removes it if the value is empty.

@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,17 +18,18 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
-	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
-	"socialweb.computer/infra-apiserver/internal/util/units"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 // defaultGuestDisk is the default size of a guest's disk in bytes.
 const defaultGuestDisk = 10 << 30
+
+// throughSSH is the advice for a machine that hosts only its owner's guests.
+const throughSSH = "Other computers reach the guests with kubectl-infra --server ssh://USER@HOST"
 
 // hostOptions contains the flags that describe an offer.
 type hostOptions struct{ provider, relay, relayKey, address, ports, image string }
@@ -44,6 +44,30 @@ func (o *hostOptions) addFlags(cmd *cobra.Command) {
 	flags.StringVar(&o.ports, "ports", "", "Range of the guests' ports, on this machine and on the relay. Defaults to "+defaultPorts+".")
 	flags.StringVar(&o.image, "image", "", "Cloud image for the guests: the path of a qcow2 file, or a URL that ends in #sha256=… or #sha512=…. Defaults to Debian 13.")
 	cmd.MarkFlagsMutuallyExclusive("relay", "address")
+}
+
+// differences names the flags that an existing offer contradicts.
+func (o *hostOptions) differences(c *Config) (flags []string) {
+	saved := c.Offer
+	image, _ := installation.PinImage(o.image) // An invalid image differs too.
+	givenKey, _ := os.ReadFile(o.relayKey)
+	savedKey, _ := os.ReadFile(c.path(relayKeyFile))
+	for _, f := range []struct {
+		name, value string
+		same        bool
+	}{
+		{"--provider", o.provider, o.provider == saved.provider()},
+		{"--relay", o.relay, saved.Relay != nil && o.relay == saved.Relay.Server},
+		{"--relay-key", o.relayKey, bytes.Equal(givenKey, savedKey)},
+		{"--address", o.address, o.address == saved.Address},
+		{"--ports", o.ports, o.ports == cmp.Or(saved.Ports, defaultPorts)},
+		{"--image", o.image, image.Source != "" && slices.ContainsFunc(saved.Images, func(i hosting.OfferedImage) bool { return i.Source == image.Source })},
+	} {
+		if f.value != "" && !f.same {
+			flags = append(flags, f.name)
+		}
+	}
+	return flags
 }
 
 // checkHost checks that the machine can host guests, and fills in the offer.
@@ -67,17 +91,9 @@ func (s *setup) checkHost(ctx context.Context) error {
 	if err := s.chooseProvider(ctx); err != nil {
 		return err
 	}
-	memory, free, err := machineSize(existingParent(s.config.DataDir))
-	if err != nil {
+	if err := s.chooseCapacity(); err != nil {
 		return err
 	}
-	if o.Capacity, err = capacityFor(runtime.NumCPU(), memory, free); err != nil {
-		return err
-	}
-	cores := resource.NewQuantity(int64(runtime.NumCPU()), resource.DecimalSI)
-	o.LargestGuest = &hosting.GuestSize{CPU: cores, Memory: o.Capacity.Memory, Storage: o.Capacity.Storage}
-	s.line("Capacity", "%s cores that guests share as %s, %s of memory and %s of disk", cores, o.Capacity.CPU,
-		units.FormatSize(o.Capacity.Memory.Value()), units.FormatSize(o.Capacity.Storage.Value()))
 	if s.relay != "" {
 		return s.checkRelay(ctx)
 	}
@@ -99,27 +115,6 @@ func checkImage(path string) error {
 		return fmt.Errorf("%q is neither a qcow2 file nor a directory with vmlinuz and initrd: convert other formats with qemu-img", path)
 	}
 	return nil
-}
-
-// guestsPerCore is how often each core is offered. Guests are mostly idle, and each one counts as at least one core.
-const guestsPerCore = 8
-
-// capacityFor returns the capacity to offer: all cores several times, half of the memory, and half of the free
-// disk space. The rest is for the host, the images and QEMU's own overhead. A guest has 1 GiB of
-// memory and a 10 GiB disk by default.
-func capacityFor(cores int, memory, freeDisk int64) (*hosting.OfferedCapacity, error) {
-	const gib = 1 << 30
-	switch {
-	case memory < 7*gib/4: // the kernel keeps a part of 2 GiB
-		return nil, fmt.Errorf("this machine has %d MiB of memory, and hosting a guest requires 2 GiB", memory>>20)
-	case freeDisk < 12*gib:
-		return nil, fmt.Errorf("the data directory's disk has %d GiB free, and hosting a guest requires 12 GiB: free some space, or choose another --data-dir", freeDisk/gib)
-	}
-	return &hosting.OfferedCapacity{
-		CPU:     resource.NewQuantity(int64(guestsPerCore*cores), resource.DecimalSI),
-		Memory:  resource.NewQuantity(max(1, (memory+gib/2)/2/gib)*gib, resource.BinarySI),
-		Storage: resource.NewQuantity(max(defaultGuestDisk, freeDisk/2/gib*gib), resource.BinarySI),
-	}, nil
 }
 
 // checkRelay tests the relay and pins its host key.
@@ -162,7 +157,7 @@ func (s *setup) checkAddress(ctx context.Context) error {
 	o := s.config.Offer
 	o.Address = cmp.Or(s.address, publicAddress())
 	if o.Address == "" && s.config.offersOnlyToItself() {
-		s.line("Address", "guests are reachable only from this machine. To reach them from your network, set offer.address")
+		s.line("Address", "is not required. "+throughSSH)
 		return nil
 	}
 	if o.Address == "" {
@@ -191,6 +186,9 @@ func (c *Config) probeAddress(ctx context.Context, r *report, prefix string, use
 		conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp4", net.JoinHostPort(o.Address, strconv.Itoa(port)))
 		if err == nil {
 			r.line("Address", "%s; open TCP ports %s in any firewall in front of it", o.Address, ports)
+			if c.offersOnlyToItself() {
+				r.line("", "Neither HTTPS names nor kubectl-infra --server ssh://USER@HOST require these ports.")
+			}
 			err = conn.Close()
 		}
 		if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {

@@ -86,7 +86,7 @@ func publicPorts(g *installation.Gateway) []uint16 {
 
 // chooseHTTPS asks whether to serve HTTPS unless a flag decides it, and tests the ports and the authority.
 func (s *setup) chooseHTTPS(ctx context.Context, ask bool) (err error) {
-	if ask && s.root && s.request && s.relay == "" {
+	if ask {
 		s.https, err = s.confirm(ctx, "\nThis machine can give your services HTTPS names at its ports 80 and 443. If you agree, you accept the terms of the\n"+
 			"certificate authority, which by default is Let's Encrypt: https://letsencrypt.org/repository/\nServe HTTPS?")
 		if s.https && s.acme.Email == "" {

@@ -53,7 +53,7 @@ func TestSetupAddsARequest(t *testing.T) {
 	before := m.read(m.config)
 	m.fails("--port differs", "setup", "--request", "--port=1")
 	m.fails("already has an offer", "setup", "--request", "--offer", "--address=127.0.0.1")
-	m.fails("already exists", "setup", "--offer")
+	m.fails("Your own guests require no address", "setup", "--address=127.0.0.1")
 	m.fails("no account has this DID", "setup", "--request-from=did:plc:aaaaaaaaaaaaaaaaaaaaaaaa")
 	require.Equal(t, before, m.read(m.config))
 
@@ -65,11 +65,11 @@ func TestSetupAddsARequest(t *testing.T) {
 
 	// The offer already has a requester, so the next steps must not ask for one.
 	out := m.run("setup", "--request-from", m.did(), "--offer", "--port", m.port)
-	require.Contains(t, out, "Restart the service")
+	require.Contains(t, out, "Start the service")
 	require.NotContains(t, out, "Nobody can use the offer")
 	require.NoError(t, installation.WritePrivate(m.config, []byte(before)))
 
-	require.Contains(t, m.run("setup", "--request-from", m.did(), "--offer-to", m.did(), "--port", m.port), "Restart the service")
+	require.Contains(t, m.run("setup", "--request-from", m.did(), "--offer-to", m.did(), "--port", m.port), "Start the service")
 	config, err := (&cli{config: m.config}).load()
 	require.NoError(t, err)
 	require.Equal(t, []string{m.did()}, config.Request.Bidders)

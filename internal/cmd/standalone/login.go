@@ -52,11 +52,11 @@ func (o *loginOptions) login(cmd *cobra.Command, cli *cli, c *Config) (map[strin
 		data, err := json.Marshal(session) //nolint:gosec // only the service can read the file
 		return map[string][]byte{credentials.OAuthKey: data}, err
 	}
-	id, err := ids.Resolve(ctx, c.Account)
+	password, err := o.password(ctx, cmd.InOrStdin(), cmd.ErrOrStderr())
 	if err != nil {
 		return nil, err
 	}
-	password, err := o.password(ctx, cmd.InOrStdin(), cmd.ErrOrStderr())
+	id, err := ids.Resolve(ctx, c.Account)
 	if err != nil {
 		return nil, err
 	}

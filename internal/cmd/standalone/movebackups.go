@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
@@ -23,15 +25,13 @@ const repositoryDepth = 3
 // moveBackups copies the backups of an existing installation to the location of --backups. The function save writes the
 // new configuration. The source stays in use until the copy is complete, so the command can be repeated.
 func (s *setup) moveBackups(ctx context.Context, old *Config, save func() error) error {
-	resume, err := s.pauseService(ctx, old)
-	if err != nil {
-		return err
+	if !s.hasUnit() && old.isRunning() {
+		return errStopFirst
 	}
-	defer resume()
 	sources, dir := map[string]storage.Backend{}, filepath.Clean(old.backupDir())
 	if old.BackupS3Config != "" {
 		bucket, err := backupcontroller.ReadBucket(old.BackupS3Config)
-		if err == nil && bucket.URL != s.location.bucket.URL {
+		if current, _ := storage.CanonicalS3URL(bucket.URL); err == nil && current != s.location.bucket.URL {
 			sources[bucket.URL], err = bucket.Open()
 		}
 		if err != nil {
@@ -47,9 +47,11 @@ func (s *setup) moveBackups(ctx context.Context, old *Config, save func() error)
 	if old.hasGuestBackups() || old.BackupS3Config != "" { // The location then has this installation's own backups.
 		s.location.hasBackups = false
 	}
-	if err := s.copyBackups(ctx, sources); err != nil {
+	resume, err := s.copyBackups(ctx, old, sources)
+	if err != nil {
 		return fmt.Errorf("--backups: the service keeps its storage, because %w", err)
 	}
+	defer resume()
 	if err := save(); err != nil || sources[dir] == nil || !old.hasGuestBackups() {
 		return err
 	}
@@ -69,31 +71,65 @@ func sameFile(a, b string) bool {
 	return first != nil && second != nil && os.SameFile(first, second)
 }
 
-// copyBackups checks all repositories before it copies the first one.
-func (s *setup) copyBackups(ctx context.Context, sources map[string]storage.Backend) error {
-	type job struct {
-		name     string
-		from, to storage.Backend
+// copyBackups copies most of the data while the service runs, and then pauses it for the rest. On success, the caller must resume it.
+func (s *setup) copyBackups(ctx context.Context, old *Config, sources map[string]storage.Backend) (resume func(), err error) {
+	jobs, err := s.addJobs(ctx, nil, sources)
+	if err != nil {
+		return nil, err
 	}
-	var jobs []job
+	for _, j := range jobs {
+		s.line("Copying", "%s", j.name)
+		if err := j.Begin(ctx); err != nil {
+			return nil, fmt.Errorf("%s cannot be copied: %w", j.name, err)
+		}
+	}
+	if resume, err = s.pauseService(ctx, old); err != nil {
+		return nil, err
+	}
+	if err = s.finishJobs(ctx, jobs, sources); err != nil {
+		resume()
+	}
+	return resume, err
+}
+
+// copyJob is the copy of one repository.
+type copyJob struct {
+	source, name string
+	*repository.Mirror
+}
+
+// addJobs checks and adds the repositories that have no job yet.
+func (s *setup) addJobs(ctx context.Context, jobs []copyJob, sources map[string]storage.Backend) ([]copyJob, error) {
 	for _, source := range slices.Sorted(maps.Keys(sources)) {
 		names, err := repository.List(ctx, sources[source], repositoryDepth)
 		if err != nil {
-			return fmt.Errorf("%s cannot be read: %w", source, err)
+			return nil, fmt.Errorf("%s cannot be read: %w", source, err)
 		}
 		for _, name := range names {
-			j := job{name, storage.Sub(sources[source], name), storage.Sub(s.location, name)}
-			if err := repository.CheckMirror(ctx, j.from, j.to); errors.Is(err, storage.ErrNotFound) {
+			if slices.ContainsFunc(jobs, func(j copyJob) bool { return j.source == source && j.name == name }) {
+				continue
+			}
+			j := copyJob{source, name, &repository.Mirror{From: storage.Sub(sources[source], name), To: storage.Sub(s.location, name)}}
+			if err := repository.CheckMirror(ctx, j.From, j.To); errors.Is(err, storage.ErrNotFound) {
 				s.line("Skipped", "%s, because it has lost its file config", name)
 				continue
 			} else if err != nil {
-				return fmt.Errorf("%s cannot be copied: %w; choose an empty prefix or directory", name, err)
+				return nil, fmt.Errorf("%s cannot be copied: %w; choose an empty prefix or directory", name, err)
 			}
 			jobs = append(jobs, j)
 		}
 	}
+	return jobs, nil
+}
+
+// finishJobs includes the repositories that the service has created during the first copy.
+func (s *setup) finishJobs(ctx context.Context, jobs []copyJob, sources map[string]storage.Backend) error {
+	jobs, err := s.addJobs(ctx, jobs, sources)
+	if err != nil {
+		return err
+	}
 	for _, j := range jobs {
-		if err := repository.Mirror(ctx, j.from, j.to); err != nil {
+		if err := j.Finish(ctx); err != nil {
 			return fmt.Errorf("%s cannot be copied: %w", j.name, err)
 		}
 		s.line("Copied", "%s", j.name)
@@ -101,27 +137,34 @@ func (s *setup) copyBackups(ctx context.Context, sources map[string]storage.Back
 	return nil
 }
 
+var errStopFirst = errors.New("the service is running: stop it first, so that --backups can move its backups; its guests keep running")
+
 // pauseService locks the data directory. If systemd runs the service, it stops it until resume is called.
 func (s *setup) pauseService(ctx context.Context, c *Config) (resume func(), _ error) {
-	lock, err := installation.AcquireLock(c.DataDir)
-	stopped := errors.Is(err, installation.ErrLocked) && s.systemctl(ctx, "stop") == nil
-	if stopped {
-		s.line("Service", "is stopped for the copy, and its guests keep running")
-		lock, err = installation.AcquireLock(c.DataDir)
+	ctx, start := context.WithoutCancel(ctx), func() {}
+	if c.isRunning() {
+		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // The end of an SSH session must not leave the service stopped.
+		start = func() {
+			if err := s.systemctl(ctx, "start"); err != nil {
+				s.line("Service", "Warning: it has not started again: %v", err)
+			}
+			s.restarted = true
+		}
+		if err := s.systemctl(ctx, "stop"); err != nil { // After Ctrl-C, systemd still stops it.
+			start()
+			return nil, errStopFirst
+		}
+		s.line("Service", "is stopped for the rest of the copy, and its guests keep running")
 	}
-	if errors.Is(err, installation.ErrLocked) {
-		return nil, errors.New("--backups: the service is running: stop it first; its guests keep running")
+	lock, err := installation.AcquireLock(c.DataDir)
+	if errors.Is(err, installation.ErrLocked) { // It runs outside systemd.
+		return nil, errStopFirst
 	} else if err != nil {
+		start()
 		return nil, err
 	}
 	return func() {
 		_ = lock.Release() // The lock also ends with the process.
-		if !stopped {
-			return
-		}
-		if err := s.systemctl(context.WithoutCancel(ctx), "start"); err != nil {
-			s.line("Service", "Warning: it has not started again: %v", err)
-		}
-		s.restarted = true
+		start()
 	}, nil
 }

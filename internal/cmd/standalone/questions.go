@@ -2,11 +2,15 @@ package standalone
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
@@ -33,14 +37,12 @@ func (s *setup) confirm(ctx context.Context, question string) (bool, error) {
 	}
 }
 
-// maxAttempts limits how often a question is asked.
-const maxAttempts = 3
-
 // insist repeats a step whose input comes from a question, so that one slip does not discard the other answers.
+// The step must ask before it can fail.
 func (s *setup) insist(ctx context.Context, asks bool, step func() error) error {
-	for attempt := 1; ; attempt++ {
+	for {
 		err := step()
-		if err == nil || !asks || !prompt.IsTerminal(s.in) || attempt == maxAttempts || ctx.Err() != nil {
+		if err == nil || !asks || !prompt.IsTerminal(s.in) || errors.Is(err, syscall.EIO) || ctx.Err() != nil {
 			return err
 		}
 		s.line("Error", "%v", err)
@@ -53,7 +55,12 @@ func (s *setup) chooseRoles(ctx context.Context, account string) (_ string, err 
 		return account, nil
 	}
 	if account == "" {
-		account, err = s.ask(ctx, "Your atproto handle, such as alice.bsky.social: ")
+		err = s.insist(ctx, true, func() (err error) {
+			if account, err = s.ask(ctx, "Your atproto handle, such as alice.bsky.social: "); account != "" {
+				_, err = newAccounts(&s.config).resolve(ctx, account)
+			}
+			return err
+		})
 	}
 	if account == "" || err != nil || s.offer || s.request || len(s.offerTo)+len(s.requestFrom) > 0 {
 		return account, err
@@ -78,4 +85,44 @@ func (s *setup) offerStart(cmd *cobra.Command, question string, action ...string
 	}
 	s.line("Service", "is running")
 	return true, nil
+}
+
+// offerFirstStart enables a service that is not running, or says how to do that.
+func (s *setup) offerFirstStart(cmd *cobra.Command) error {
+	howToStart := s.prepareStart()
+	started, err := s.offerStart(cmd, "Start the service now, and at every boot?", "enable", "--now")
+	if !started {
+		fmt.Fprintf(s.out, "\nStart the service:\n%s", howToStart)
+	} else if s.hasUserUnit() {
+		fmt.Fprint(s.out, lingerAdvice)
+	}
+	return err
+}
+
+// offerRestart starts the service of an existing installation, or restarts it if it has not applied the configuration.
+func (s *setup) offerRestart(cmd *cobra.Command, c *Config) error {
+	applied, _ := os.ReadFile(c.path(appliedFile)) // Without the file, the service requires a restart.
+	switch {
+	case s.restarted:
+		return nil
+	case !c.isRunning():
+		return s.offerFirstStart(cmd)
+	case string(applied) == c.digest() && !s.start && s.notifyURL == "":
+		s.line("Service", "is running with this configuration")
+		return nil
+	}
+	restarted, err := s.offerStart(cmd, "Restart the service now? Its guests keep running.", "restart")
+	if !restarted {
+		fmt.Fprintf(s.out, "\nRestart the service%s:\n  %s\n", s.stopFirst(), s.serviceCommand("restart"))
+	}
+	return err
+}
+
+// isRunning reports whether a process holds the lock of the data directory.
+func (c *Config) isRunning() bool {
+	lock, err := installation.AcquireLock(c.DataDir)
+	if err == nil {
+		_ = lock.Release() // The lock also ends with the process.
+	}
+	return errors.Is(err, installation.ErrLocked)
 }

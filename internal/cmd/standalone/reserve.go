@@ -23,6 +23,9 @@ const (
 	// database file. If the disk fills up, the database can grow into this space until the next
 	// check.
 	databaseMargin = 16 << 20
+	// guestReserveFile occupies up to maxGuestReserve bytes. Only the owner deletes it, so that paused guests run long
+	// enough for a cleanup. If the service did that, the guests would use up the space while nobody watches.
+	guestReserveFile, maxGuestReserve = reserveFile + "-for-guests", 1 << 30
 	// reasonDiskFull is the reason of the offer's Ready condition while the service is using its
 	// reserved disk space.
 	reasonDiskFull = "DataDiskFull"
@@ -32,6 +35,8 @@ const (
 // when the disk is full.
 type reserve struct {
 	dir string
+	// forGuests is true if the machine pauses its guests when the disk is full.
+	forGuests bool
 	// space returns the size and the free space of the directory's disk.
 	space func(dir string) (total, free int64, err error)
 	// problem is set when the reserve is released, and cleared when there is enough free space
@@ -76,16 +81,25 @@ func (r *reserve) adjust(ctx context.Context, starting bool) {
 		log.Info("The disk has enough free space again", "dataDir", r.dir)
 	}
 	// Restoring the reserve must leave enough space for the provider to run guests.
-	for _, path := range []string{whileRunning, forStart} {
-		if _, err := os.Stat(path); err != nil && free >= 5*size {
-			if err := allocateFile(path, os.O_CREATE, size/2); err != nil && !errors.Is(err, errors.ErrUnsupported) {
-				_ = os.Remove(path) // the next call tries again
-			}
-		}
+	if free >= 5*size {
+		restoreFile(whileRunning, size/2)
+		restoreFile(forStart, size/2)
+	}
+	if size := min(maxGuestReserve, total/8); r.forGuests && free >= 5*size {
+		restoreFile(filepath.Join(r.dir, guestReserveFile), size)
 	}
 	database := installation.EtcdDatabase(filepath.Join(r.dir, "etcd"))
 	if info, err := os.Stat(database); err == nil && info.Size() != r.database && allocateFile(database, 0, info.Size()+databaseMargin) == nil {
 		r.database = info.Size()
+	}
+}
+
+func restoreFile(path string, size int64) {
+	if exists(path) {
+		return
+	}
+	if err := allocateFile(path, os.O_CREATE, size); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		_ = os.Remove(path) // the next call tries again
 	}
 }
 

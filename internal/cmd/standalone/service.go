@@ -75,7 +75,7 @@ func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) 
 	defer func() { err = errors.Join(err, in.Close()) }()
 
 	// On a full disk, the store can start only after the reserve has been released.
-	space := &reserve{dir: c.DataDir, space: diskSpace}
+	space := &reserve{dir: c.DataDir, space: diskSpace, forGuests: c.Offer != nil && c.Offer.provider() != local.Name}
 	space.adjust(ctx, true)
 	if err := installation.WritePrivate(c.path(appliedFile), []byte(c.digest())); err != nil {
 		_ = os.Remove(c.path(appliedFile)) // an outdated file would make the status command ask for a restart
@@ -212,7 +212,7 @@ func describe(accounts []string) string { return cmp.Or(strings.Join(accounts, "
 func (c *Config) addHost(m *manager.Config, gatewayPorts []uint16) error {
 	o, kind := c.Offer, c.Offer.provider()
 	config := machinehost.Config{
-		Config:     supervisor.Config{Dir: c.path(kind)},
+		Config:     supervisor.Config{Dir: c.path(kind), ReserveFile: c.path(guestReserveFile)},
 		Advertised: c.computeOffer().Spec.Address, TolerateMissingPrograms: true, GatewayPorts: gatewayPorts,
 	}
 	if o.Address != "" {

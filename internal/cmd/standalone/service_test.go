@@ -46,7 +46,7 @@ func TestFailedSetupLeavesNothing(t *testing.T) {
 	kubeconfig := filepath.Join(m.home, ".kube", "config")
 	require.NoError(t, installation.WritePrivate(kubeconfig, []byte("mine")))
 	require.NoError(t, m.setup(password, "--request"))
-	require.ErrorContains(t, m.setup(password, "--request"), "already exists")
+	require.NoError(t, m.setup("", "--request"), "a repeated setup keeps the login")
 	kept, err := os.ReadFile(kubeconfig)
 	require.NoError(t, err)
 	require.Equal(t, "mine", string(kept))

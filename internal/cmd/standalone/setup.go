@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	backupcontroller "socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/container"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
@@ -33,6 +34,7 @@ type setup struct {
 	offerTo, requestFrom []string
 	offer, request       bool
 	backups, notifyFile  string
+	capacity             string
 	https, start         bool
 	acme                 HTTPS
 	in                   io.Reader
@@ -40,6 +42,8 @@ type setup struct {
 	// location is nil unless the user has named a storage. notifyURL is "" unless the user has named a receiver.
 	location  *backupLocation
 	notifyURL string
+	// lastBucket has the previous answers about a bucket, which are the defaults after a failed test.
+	lastBucket backupcontroller.Bucket
 	// restarted is true if setup has restarted the service.
 	restarted bool
 
@@ -53,10 +57,10 @@ func (c *cli) newSetup() *cobra.Command {
 		Short: "Check this machine, log in to your account and write the configuration",
 		Long: "Check this machine, log in to your account and write the configuration. Nothing is written unless all checks pass.\n\n" +
 			"At a terminal, the command asks for everything that one machine needs, and offers to start the service. Each question has a flag.\n\n" +
-			"To offer guests, the command checks KVM and QEMU or containers, the disk and how requesters can reach the machine. It then offers each " +
-			"core eight times, half of the memory and half of the free disk space, to the accounts that you name and to nobody else.\n\n" +
-			"On an existing installation, the command adds the offer, the request or --https. It keeps the login " +
-			"and the rest of the file, so you can omit the account. With --backups, it stops the service, and moves the backups there.",
+			"To offer guests, the command checks KVM and QEMU or containers, the disk and how requesters can reach the machine. " +
+			"Only the accounts that you name may rent. If that is only your own account, it gets the whole machine. Otherwise, they get half of it.\n\n" +
+			"You can repeat the command. On an existing installation, it adds the offer, the request or --https, or changes --capacity. It keeps the login " +
+			"and the rest of the file, so you can omit the account. With --backups, it copies the backups there, and stops the service only for the end of the copy.",
 		Example: "  sudo infra-apiserver standalone setup alice.example.com\n" +
 			"  sudo infra-apiserver standalone setup alice.example.com --request-from bob.example.com\n" +
 			"  sudo infra-apiserver standalone setup alice.example.com --offer-to alice.example.com --request-from alice.example.com\n" +
@@ -78,6 +82,8 @@ func (c *cli) newSetup() *cobra.Command {
 	flags.BoolVar(&s.request, "request", false, "Request guests, but only from the bidders that each contract names.")
 	flags.StringSliceVar(&s.offerTo, "offer-to", nil, "Offer guests to these accounts: handles, DIDs, or vouched for the accounts that you have vouched for.")
 	flags.BoolVar(&s.offer, "offer", false, "Prepare an offer, but allow nobody to use it yet.")
+	flags.StringVar(&s.capacity, "capacity", "", "What the sizes of all guests may add up to: whole, half, or limits such as cpu=16,memory=8Gi,storage=100Gi,guests=10. "+
+		"The whole machine is twice its disk, and for containers twice its memory. Half of it is half of the memory and of the free disk space.")
 	flags.StringVar(&s.backups, "backups", "", "Store your guests' backups in this S3 bucket, as in https://s3.example.net/bucket, or in this directory. "+
 		"The command asks for the bucket's keys, unless AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set.")
 	flags.StringVar(&s.notifyFile, "notify-url-file", "", "File that contains the URL of an ntfy topic, which is notified of problems.")
@@ -123,7 +129,8 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err := c.checkDataOwner(ctx); err != nil {
 		return err
 	}
-	if err := s.chooseHTTPS(ctx, !cmd.Flags().Changed("https")); err != nil {
+	asksForHTTPS := !cmd.Flags().Changed("https") && s.root && s.request && s.relay == ""
+	if err := s.insist(ctx, asksForHTTPS, func() error { return s.chooseHTTPS(ctx, asksForHTTPS) }); err != nil {
 		return err
 	}
 	if c.Offer != nil {
@@ -158,20 +165,20 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 		return err
 	}
 	s.line("Saved", "%s", s.configPath())
-	howToStart, kubeconfig := s.prepareStart(), s.installKubeconfig(c)
+	s.warnOfOvercommit(&s.report, c)
+	kubeconfig := s.installKubeconfig(c)
 	s.printRecovery(ctx, c) // The key is read from the store, which the service locks.
-	started, err := s.offerStart(cmd, "Start the service now, and at every boot?", "enable", "--now")
-	if !started {
-		fmt.Fprintf(s.out, "\nStart the service:\n%s", howToStart)
-	} else if s.hasUserUnit() {
-		fmt.Fprint(s.out, lingerAdvice)
-	}
+	err = s.offerFirstStart(cmd)
 	fmt.Fprint(s.out, kubeconfig)
 	s.printNextSteps(c, cmp.Or(names.handles[c.Account], c.Account))
 	return err
 }
 
 var errRequiresRequest = errors.New("--backups and --https apply only to the guests that you request: add --request-from HANDLE, or remove them")
+
+var errRequiresOffer = errors.New("--capacity, --provider, --relay, --relay-key, --address, --ports and --image apply only to an offer: add --offer-to HANDLE, or remove them")
+
+func (s *setup) describesOffer() bool { return s.hostOptions != (hostOptions{}) || s.capacity != "" }
 
 func (s *setup) checkFlags() (err error) {
 	s.offer, s.request = s.offer || len(s.offerTo) > 0, s.request || len(s.requestFrom) > 0
@@ -182,7 +189,7 @@ func (s *setup) checkFlags() (err error) {
 		return errors.New("--acme-email and --acme-directory apply only to HTTPS: add --https, or remove them")
 	case s.start && s.root && !s.hasUnit():
 		return errors.New("--start requires a systemd unit, which root has only for the default configuration file: remove --start or --config")
-	case !s.offer && !s.request && (!installed || !s.changesSettings()):
+	case !s.offer && !s.request && !installed:
 		return errors.New("specify --request-from HANDLE to request guests, --offer-to HANDLE to offer them, or both")
 	case s.config.Port < 1 || s.config.Port > 65535:
 		return fmt.Errorf("--port %d: must be from 1 to 65535", s.config.Port)
@@ -198,16 +205,13 @@ func (s *setup) checkHostFlags() error {
 	switch {
 	case (s.relay == "") != (s.relayKey == ""):
 		return errors.New("--relay and --relay-key must be used together: specify the relay, and a private key that it accepts")
-	case !s.offer && s.hostOptions != (hostOptions{}):
-		return errors.New("--provider, --relay, --relay-key, --address, --ports and --image apply only to an offer: add --offer-to HANDLE, or remove them")
+	case !s.offer && s.describesOffer() && !exists(s.configPath()):
+		return errRequiresOffer
 	case s.provider != "" && s.provider != qemu.Name && s.provider != container.Name:
 		return fmt.Errorf("--provider %q: must be qemu or container", s.provider)
 	}
 	return nil
 }
-
-// changesSettings reports whether the flags change something else than the roles.
-func (s *setup) changesSettings() bool { return s.backups != "" || s.notifyFile != "" || s.https }
 
 // checkMachine checks the requirements that apply to every configuration. It runs before the login,
 // so that the user does not log in for a setup that is going to fail.
@@ -348,6 +352,9 @@ func (s *setup) printNextSteps(c *Config, account string) {
 		fmt.Fprintln(s.out, "Nobody can use the offer yet. To allow an account, run:\n  "+s.command("offer-to HANDLE"))
 	} else if c.Offer != nil && !slices.Equal(c.Offer.Requesters, []string{c.Account}) {
 		fmt.Fprintf(s.out, "Ask your requesters to run:\n  sudo infra-apiserver standalone setup THEIR-HANDLE --request-from %s\n", account)
+	}
+	if c.Request != nil {
+		fmt.Fprintln(s.out, "To use kubectl-infra on another computer, set INFRA_SERVER=ssh://USER@HOST there, with your SSH login to this machine.")
 	}
 	switch {
 	case c.Request == nil:

@@ -54,17 +54,39 @@ func (l *backupLocation) save(c *Config) error {
 
 // chooseBackups asks for the storage unless a flag names it, and tests it.
 func (s *setup) chooseBackups(ctx context.Context) error {
-	asks := s.backups == "" && s.request
-	return s.insist(ctx, asks, func() error { return s.tryBackups(ctx, asks) })
+	if s.backups != "" {
+		err := s.tryBackups(ctx)
+		if err == nil || ctx.Err() != nil || s.lastBucket.URL == "" || os.Getenv("AWS_SECRET_ACCESS_KEY") != "" || !prompt.IsTerminal(s.in) {
+			return err
+		}
+		s.line("Error", "%v", err) // The user may have mistyped a key.
+	} else if !s.request {
+		return nil
+	}
+	return s.insist(ctx, true, func() error {
+		if err := s.askForBackups(ctx); err != nil {
+			return err
+		}
+		return s.tryBackups(ctx)
+	})
 }
 
-func (s *setup) tryBackups(ctx context.Context, asks bool) (err error) {
-	if s.location = nil; asks {
-		s.backups, err = s.ask(ctx, "\nBackups outlive this machine only in an S3 bucket or on another machine's disk.\n"+
-			"URL or directory for backups (empty for this machine's disk): ")
+// askForBackups offers the previous bucket again, so that Enter does not select this machine's disk by accident.
+func (s *setup) askForBackups(ctx context.Context) error {
+	choices := "empty for this machine's disk"
+	if s.lastBucket.URL != "" {
+		choices = "empty for " + s.lastBucket.URL + ", or none to skip this step"
 	}
-	if s.backups == "" || err != nil {
-		return err
+	answer, err := s.ask(ctx, "\nBackups outlive this machine only in an S3 bucket or on another machine's disk.\nURL or directory for backups ("+choices+"): ")
+	if s.backups = cmp.Or(answer, s.lastBucket.URL); answer == "none" {
+		s.backups = ""
+	}
+	return err
+}
+
+func (s *setup) tryBackups(ctx context.Context) (err error) {
+	if s.location = nil; s.backups == "" {
+		return nil
 	}
 	if s.location, err = s.openLocation(ctx); err == nil {
 		err = s.location.test(ctx)
@@ -82,8 +104,9 @@ func (s *setup) tryBackups(ctx context.Context, asks bool) (err error) {
 
 func (s *setup) openLocation(ctx context.Context) (l *backupLocation, err error) {
 	l = &backupLocation{}
-	if strings.Contains(s.backups, "://") || strings.HasPrefix(s.backups, "s3:") {
+	if host, _, _ := strings.Cut(s.backups, "/"); strings.ContainsAny(strings.TrimLeft(host, "."), ".:") {
 		if l.bucket, err = s.readBucket(ctx); err == nil {
+			s.lastBucket = l.bucket
 			l.Backend, err = l.bucket.Open()
 		}
 		return l, err
@@ -114,6 +137,9 @@ func (s *setup) readBucket(ctx context.Context) (b backupcontroller.Bucket, err 
 	if !strings.HasPrefix(b.URL, "https://") && !strings.HasPrefix(b.URL, "http://") && strings.Contains(b.URL, "://") {
 		return b, errors.New("the URL must start with https://, as in https://s3.example.net/bucket")
 	}
+	if b.URL, err = storage.CanonicalS3URL("s3:" + b.URL); err != nil {
+		return b, err
+	}
 	if os.Getenv("AWS_SESSION_TOKEN") != "" {
 		return b, errors.New("AWS_SESSION_TOKEN is set, but the service requires keys that do not expire: unset the AWS variables, or set other keys")
 	}
@@ -124,12 +150,17 @@ func (s *setup) readBucket(ctx context.Context) (b backupcontroller.Bucket, err 
 		}
 		b.CA = string(certificates)
 	}
+	hint := ": "
+	if s.lastBucket.URL != "" {
+		hint = " (empty for the same one): "
+	}
 	if b.AccessKeyID == "" {
-		b.AccessKeyID, err = s.ask(ctx, "Access key ID: ")
+		b.AccessKeyID, err = s.ask(ctx, "Access key ID"+hint)
 	}
 	if b.SecretAccessKey == "" && err == nil && prompt.IsTerminal(s.in) {
-		b.SecretAccessKey, err = askSecret(ctx, s.in, s.out, "Secret access key: ")
+		b.SecretAccessKey, err = askSecret(ctx, s.in, s.out, "Secret access key"+hint)
 	}
+	b.AccessKeyID, b.SecretAccessKey = cmp.Or(b.AccessKeyID, s.lastBucket.AccessKeyID), cmp.Or(b.SecretAccessKey, s.lastBucket.SecretAccessKey)
 	if err == nil && (b.AccessKeyID == "" || b.SecretAccessKey == "") {
 		err = errors.New("the bucket's keys are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which sudo keeps only with --preserve-env")
 	}

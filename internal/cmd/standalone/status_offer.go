@@ -104,9 +104,10 @@ func (s *status) reportCapacity(r *report) {
 	default:
 		r.line("Capacity", "%d guests use %s", guests, text)
 	}
-	if total, _, err := machineSize(existingParent(s.config.DataDir)); err == nil && offered.Memory != nil && offered.Memory.Value() > total {
+	if total, _, err := machineSize(existingParent(s.config.DataDir)); err == nil && offered.Memory != nil && offered.Memory.Value() > total && s.config.Offer.provider() != container.Name {
 		r.line("", "Warning: this machine has only %s of memory: lower offer.capacity.memory", units.FormatSize(total))
 	}
+	s.warnOfOvercommit(r, s.config)
 }
 
 // reportProvider repeats the checks of the programs and the local images.
@@ -166,6 +167,6 @@ func (s *status) reportReachability(ctx context.Context, r *report) {
 	case o.Address != "":
 		r.check("Address", s.config.probeAddress(ctx, r, "offer.", used))
 	default:
-		r.line("Address", "guests are reachable only from this machine")
+		r.line("Address", "guests are reachable only from this machine. "+throughSSH)
 	}
 }

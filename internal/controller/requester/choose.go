@@ -169,7 +169,7 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 				no, hopeless = "it cannot start guests now"+reasonOf(offering.Unavailable), hopeless && owner != nil && owner.Kind == "EphemeralInfra"
 			}
 			if no == "" && did == d.a.DID && d.OwnShortage != "" {
-				no, hopeless = "your own offer is full: "+d.OwnShortage+"; delete a guest, or raise that key (standalone: under offer in the configuration)", false
+				no, hopeless = "your own offer is full: "+d.OwnShortage+"; delete a guest, or raise that key (standalone: with setup --capacity, or under offer in the configuration)", false
 			}
 			if no == "" && did == d.a.DID {
 				no, hopeless = "it has not bid: your own offer may be out of capacity (see kubectl infra host, and ask for a smaller guest), "+

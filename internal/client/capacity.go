@@ -1,0 +1,118 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/guestsize"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// WithGuest adds a guest to the usage of an offer.
+func WithGuest(used hostingv1.OfferedCapacity, size guestsize.Size) hostingv1.OfferedCapacity {
+	sum := size.Plus(guestsize.Size{CPU: used.CPU, Memory: used.Memory, Storage: used.Storage})
+	return hostingv1.OfferedCapacity{CPU: sum.CPU, Memory: sum.Memory, Storage: sum.Storage, Guests: new(ptr.Deref(used.Guests, 0) + 1)}
+}
+
+// excess is a resource whose limit is too low.
+type excess struct {
+	name          string
+	limit, needed *resource.Quantity
+}
+
+func excesses(limit *hostingv1.OfferedCapacity, needed hostingv1.OfferedCapacity) []excess {
+	if limit == nil {
+		return nil
+	}
+	all := []excess{{"cpu", limit.CPU, needed.CPU}, {"memory", limit.Memory, needed.Memory}, {"storage", limit.Storage, needed.Storage}}
+	if limit.Guests != nil && needed.Guests != nil {
+		all = append(all, excess{"guests", resource.NewQuantity(int64(*limit.Guests), resource.DecimalSI), resource.NewQuantity(int64(*needed.Guests), resource.DecimalSI)})
+	}
+	return slices.DeleteFunc(all, func(e excess) bool { return e.limit == nil || e.needed == nil || e.needed.Cmp(*e.limit) <= 0 })
+}
+
+// ExceededLimits describes each limit in a field of the offer that is too low.
+func ExceededLimits(field string, limit *hostingv1.OfferedCapacity, needed hostingv1.OfferedCapacity) (exceeded []string) {
+	for _, e := range excesses(limit, needed) {
+		exceeded = append(exceeded, fmt.Sprintf("%s.%s is %s, and must be %s", field, e.name, e.limit, e.needed))
+	}
+	return exceeded
+}
+
+// ExceededSize describes each limit of an offer's largest guest that is too low.
+func ExceededSize(o *hostingv1.ComputeOffer, size guestsize.Size) []string {
+	largest := ptr.Deref(o.Spec.LargestGuest, hostingv1.GuestSize{})
+	limit := &hostingv1.OfferedCapacity{CPU: largest.CPU, Memory: largest.Memory, Storage: largest.Storage}
+	return ExceededLimits("largestGuest", limit, WithGuest(hostingv1.OfferedCapacity{}, size))
+}
+
+// CapacityAdvice returns the indented commands that raise an offer's capacity to what is needed.
+func CapacityAdvice(o *hostingv1.ComputeOffer, needed hostingv1.OfferedCapacity) string {
+	var limits []string
+	for _, e := range excesses(o.Spec.Capacity, needed) {
+		limits = append(limits, e.name+"="+e.needed.String())
+	}
+	return fmt.Sprintf("  To offer more, run on the server: sudo infra-apiserver standalone setup --start --capacity %s\n  In a cluster, run: kubectl edit computeoffer %s",
+		cmp.Or(strings.Join(limits, ","), "whole"), o.Name)
+}
+
+// CheckOwnRoom returns an error if only the account's own offer may host a new contract, and has no room for it. If
+// anything is unknown, it returns nil, and the request itself shows the result.
+func (c *Client) CheckOwnRoom(ctx context.Context, contract *v1alpha1.Contract) error {
+	offer := c.soleOwnOffer(ctx, contract.BidderDIDs)
+	if offer == nil {
+		return nil
+	}
+	o := offer.Object()
+	if ready := meta.FindStatusCondition(o.Status.Conditions, hostingv1.ConditionProviderReady); ready != nil && ready.Reason == reasonHostDiskFull {
+		return fmt.Errorf("your own offer cannot start the guest: %s", printable.Line(ready.Message))
+	}
+	size := guestsize.Effective(o.Spec.Provider, guestsize.Size(ptr.Deref(contract.Resources, v1alpha1.ComputeResources{})))
+	if exceeded := ExceededSize(o, size); exceeded != nil {
+		return fmt.Errorf("the guest is too large for your own offer: %s\n  Ask for a smaller guest, unless the machine has more than it offers.\n%s",
+			strings.Join(exceeded, "; "), CapacityAdvice(o, hostingv1.OfferedCapacity{}))
+	}
+	needed := WithGuest(offer.Used, size)
+	if exceeded := ExceededLimits("capacity", o.Spec.Capacity, needed); exceeded != nil {
+		return fmt.Errorf("your own offer has no room for the guest: %s\n%s", strings.Join(exceeded, "; "), CapacityAdvice(o, needed))
+	}
+	return nil
+}
+
+// reasonHostDiskFull is provider.CodeHostDiskFull, whose package the plugin does not link.
+const reasonHostDiskFull = "HostDiskFull"
+
+// soleOwnOffer returns the account's own offer if no other host may bid, and if none of its guests is about to make room.
+func (c *Client) soleOwnOffer(ctx context.Context, bidders []string) *HostOffer {
+	repo, err := c.DefaultRepo(ctx)
+	if err != nil || cmp.Or(strings.Join(bidders, ","), repo.Annotations[AnnotationBidders]) != repo.Status.DID {
+		return nil
+	}
+	host, err := c.Host(ctx)
+	if err != nil {
+		return nil
+	}
+	ending := false
+	err = c.Each(ctx, ComputeContracts, metav1.ListOptions{}, func(o runtime.Object) {
+		cc := o.(*v1alpha1.ComputeContract)
+		ending = ending || compute.Departing(cc) && !cc.Status.Phase.Finished()
+	})
+	for i := 0; i < len(host.Offers) && err == nil && !ending; i++ {
+		if o := &host.Offers[i]; o.Object().Spec.RepoRef.Name == repo.Name && len(host.GuestsOf(o)) == int(*o.Used.Guests) {
+			return o
+		}
+	}
+	return nil
+}
