@@ -24,6 +24,8 @@ import (
 type machine struct {
 	*testing.T
 	pid, home string
+	// profile runs before each script.
+	profile string
 	// The router translates the machine's private address to its public address (NAT).
 	router *machine
 	public string
@@ -100,7 +102,7 @@ func (m *machine) useOwnDisk() {
 func (m *machine) powerOn() { m.run(`ip link set eth0 up; ip route add default via 192.168.1.1`) }
 
 func (m *machine) command(ctx context.Context, script string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "nsenter", "--target", m.pid, "--net", "--mount", "--wd="+m.home, "bash", "-euo", "pipefail", "-c", script)
+	cmd := exec.CommandContext(ctx, "nsenter", "--target", m.pid, "--net", "--mount", "--wd="+m.home, "bash", "-euo", "pipefail", "-c", m.profile+script)
 	cmd.Env, cmd.WaitDelay = append(os.Environ(), "HOME="+m.home), time.Second
 	return cmd
 }

@@ -29,7 +29,7 @@ var blog = map[string]string{
 	"index.html":   "first version\n",
 }
 
-// testOneMachine runs the commands of docs/one-machine.md, from an empty server to an HTTPS name, and through the loss of that server.
+// testOneMachine runs the commands of docs/one-machine.md on a laptop, from an empty server to an HTTPS name, and through the loss of that server.
 func testOneMachine(t *testing.T, w *world) {
 	bucket := tests3.Start(t)
 	w.publish(t, bucketHost, bucket.Endpoint)
@@ -49,39 +49,51 @@ func testOneMachine(t *testing.T, w *world) {
 	}
 	const visit = "curl --silent --show-error --fail --location --cacert $SSL_CERT_FILE http://" + blogHost
 
-	m := w.newServer(t)
+	laptop := w.newLaptop(t, documented("export INFRA_SERVER=ssh://alice@server.example.com"))
+	m := w.newServer(t, laptop)
 	for name, content := range blog {
-		m.run(fmt.Sprintf("mkdir -p blog; cp /bin/busybox blog; printf %%s %s >blog/%s", printable.ShellQuote(content), name))
+		laptop.run(fmt.Sprintf("mkdir -p blog; cp /bin/busybox blog; printf %%s %s >blog/%s", printable.ShellQuote(content), name))
 	}
 	key := regexp.MustCompile(recovery.KeyPrefix + `\w+`).FindString(m.converse(setup, answers))
 	require.NotEmpty(t, key)
-	m.run("cd blog; " + documented("kubectl-infra deploy"))
-	require.Contains(t, m.run(documented("kubectl-infra expose blog 80 --host blog.example.net --public")), blogHost+" answers over HTTPS")
+	laptop.run("cd blog; " + documented("kubectl-infra deploy"))
+	require.Contains(t, laptop.run(documented("kubectl-infra expose blog 80 --host blog.example.net --public")), blogHost+" answers over HTTPS")
 	require.Equal(t, "first version\n", sh(t, visit))
 	m.run("infra-apiserver standalone status")
 
 	// The guest reaches its own name, but no other port of its machine.
-	m.run(`kubectl-infra exec blog -- bash -ec 'exec 3<>/dev/tcp/` + serverAddress + `/80; printf "GET / HTTP/1.0\r\nHost: ` + blogHost + `\r\n\r\n" >&3; grep -q 308 <&3'`)
-	_, err := m.do("kubectl-infra expose blog 80 --host missing.example.net --public", "")
+	laptop.run(`kubectl-infra exec blog -- bash -ec 'exec 3<>/dev/tcp/` + serverAddress + `/80; printf "GET / HTTP/1.0\r\nHost: ` + blogHost + `\r\n\r\n" >&3; grep -q 308 <&3'`)
+	_, err := laptop.do("kubectl-infra expose blog 80 --host missing.example.net --public", "")
 	require.ErrorContains(t, err, "missing.example.net has no valid certificate: the name has no DNS record")
-	_, err = m.do("kubectl-infra status", "")
+	_, err = laptop.do("kubectl-infra status", "")
 	require.ErrorContains(t, err, "CertificateMissing")
-	require.Contains(t, m.run("kubectl-infra expose"), "the certificate is missing")
-	m.run("kubectl-infra expose --host missing.example.net --remove")
+	require.Contains(t, laptop.run("kubectl-infra expose"), "the certificate is missing")
+	laptop.run("kubectl-infra expose --host missing.example.net --remove")
 
-	require.NotContains(t, m.run(`cd blog; echo second version >index.html
+	require.NotContains(t, laptop.run(`cd blog; echo second version >index.html
 		(while sleep 0.1; do `+visit+` 2>&1 || true; done >../visits) & kubectl-infra deploy >/dev/null; kill $!; cat ../visits`), "curl:")
 	require.Equal(t, "second version\n", sh(t, visit))
-	require.Contains(t, m.run(`cd blog; sed -i s/80:80/80:81/ compose.yaml; kubectl-infra deploy`), "at which nothing listens")
-	require.NotContains(t, m.run(`kubectl-infra deploy blog --rollback`), "at which nothing listens")
-	m.run(`kubectl-infra compose blog exec -T web /busybox sh -c 'echo kept >/www/posts/first'; kubectl-infra backup blog`)
+	require.Contains(t, laptop.run(`cd blog; sed -i s/80:80/80:81/ compose.yaml; kubectl-infra deploy`), "at which nothing listens")
+	require.NotContains(t, laptop.run(`kubectl-infra deploy blog --rollback`), "at which nothing listens")
+	laptop.run(`for name in wiki shop; do cp -r blog $name; (cd $name; sed -i s/80:81/80:80/ compose.yaml; kubectl-infra deploy); done`)
+	laptop.run(documented("kubectl-infra resize blog --memory 2Gi") + " --yes")
+	escapeFullDisk(t, m, laptop, documented("sudo rm /var/lib/infra-apiserver/reserve-for-guests"))
+	const eachProject = "for name in blog wiki shop; do kubectl-infra compose $name exec -T web /busybox "
+	laptop.run(eachProject + `sh -c "echo kept in $name >/www/posts/first"; done`)
+	// The backups move to another prefix although the SSH session ends while the service is stopped.
+	answers["URL or directory for backups"] += "/moved"
+	m.run(fmt.Sprintf(`AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s setsid --wait sh -c '
+infra-apiserver standalone setup --backups %s | { sed "/is stopped/q"; kill -HUP 0; }' || true`, tests3.AccessKeyID, tests3.SecretAccessKey, answers["URL or directory for backups"]))
+	m.await("infra-apiserver standalone status", "/moved")
+	laptop.run("for name in blog wiki shop; do kubectl-infra backup $name; done")
 	m.powerOff()
 	sh(t, "ip link delete server")
 
-	m = w.newServer(t)
+	m = w.newServer(t, laptop)
 	require.Contains(t, m.converse(setup, answers), "kubectl-infra recover")
-	m.converse(documented("kubectl-infra recover"), map[string]string{"Recovery key": key + "\n", "switched off for good": "y"})
-	m.await(visit+"/ && "+visit+"/posts/first", "second version\nkept\n")
+	laptop.converse(documented("kubectl-infra recover"), map[string]string{"Recovery key": key + "\n", "switched off for good": "y"})
+	laptop.await(visit+"/ && "+visit+"/posts/first", "second version\nkept in blog\n")
+	laptop.await(eachProject+"cat /www/posts/first; done", "kept in blog\nkept in wiki\nkept in shop\n")
 	m.run("infra-apiserver standalone status")
 
 	// An installation without a gateway gets one with a single command.
@@ -91,9 +103,48 @@ func testOneMachine(t *testing.T, w *world) {
 	require.Equal(t, "second version\n", sh(t, visit))
 }
 
-// newServer returns a machine at serverAddress.
-func (*world) newServer(t *testing.T) *machine {
+// escapeFullDisk lets a guest fill the server's disk, and frees it without deleting anything but that guest's file.
+func escapeFullDisk(t *testing.T, server, laptop *machine, useReserve string) {
+	const status = "kubectl-infra status || true"
+	const free = "$(df -m --output=avail /var/lib | tail -1)"
+	leave := func(mib int) string {
+		return fmt.Sprintf(`fallocate -l $((%s - %d))M $(mktemp /var/lib/filler.XXXX)`, free, mib)
+	}
+	server.run(leave(4000))
+	laptop.await(status, "HostDiskAlmostFull")
+	// The spare disk and the kept disk of the resize give way first.
+	server.await(leave(900)+"; sleep 6; test "+free+" -lt 1024", "")
+	laptop.await(status, "reserve-for-guests")
+	_, err := laptop.do("kubectl-infra create fourth", "")
+	require.ErrorContains(t, err, "your own offer cannot start the guest")
+	laptop.run("kubectl-infra exec wiki -- systemd-run --on-active=2 --timer-property=AccuracySec=1 dd if=/dev/urandom of=/root/large bs=1M count=700 oflag=dsync")
+	laptop.await(status, "3 hosted guests")
+	server.run(useReserve)
+	laptop.await("kubectl-infra exec wiki -- sh -c '! pidof dd && rm /root/large && sync'", "")
+	server.await("test "+free+" -gt 1700", "")
+	server.run("rm /var/lib/filler.*")
+	server.await("ls /var/lib/infra-apiserver", "reserve-for-guests")
+	laptop.await("kubectl-infra status", "")
+}
+
+// newLaptop returns a machine that reaches only the server's ports 22, 80 and 443. The script sets its environment.
+func (w *world) newLaptop(t *testing.T, environment string) *machine {
+	m := w.newMachine(t)
+	m.router.run(`for port in 22 80 443; do iptables -A FORWARD -p tcp --dport $port -j ACCEPT; done; iptables -A FORWARD -d ` + serverAddress + ` -j DROP`)
+	m.run(`ssh-keygen -q -t ed25519 -N '' -f key
+printf '%s\n' 'Host server.example.com' 'Hostname ` + serverAddress + `' "IdentityFile $HOME/key" "UserKnownHostsFile $HOME/known_hosts" >ssh_config
+mount --bind ssh_config /etc/ssh/ssh_config`)
+	m.profile = strings.NewReplacer(withoutKubectl, "", "alice@", "root@").Replace(environment) + "\n"
+	return m
+}
+
+// newServer returns a machine at serverAddress with a disk of 40 GB, to which the laptop can log in.
+func (*world) newServer(t *testing.T, laptop *machine) *machine {
 	m := newNamespace(t)
+	m.run(`truncate --size 40GB .disk; mkfs.ext4 -q .disk; mount -o loop .disk /var/lib
+mkdir -p /run/sshd; ssh-keygen -q -t ed25519 -N '' -f host-key; echo "` + serverAddress + ` $(cat host-key.pub)" >` + laptop.home + `/known_hosts
+/usr/sbin/sshd -f /dev/null -h "$HOME/host-key" -oPidFile=none -oStrictModes=no -oUsePAM=yes -oDisableForwarding=yes \
+-oAuthorizedKeysFile=` + laptop.home + `/key.pub "-oSetEnv=HOME=$HOME PATH=$PATH"`)
 	sh(t, `ip link add server type veth peer eth0 netns $1; ip address add 11.0.200.1/24 dev server; ip link set server up`, m.pid)
 	m.run(`ip address add ` + serverAddress + `/24 dev eth0; ip link set eth0 up; ip route add default via 11.0.200.1`)
 	t.Cleanup(func() {
@@ -108,7 +159,7 @@ func (*world) newServer(t *testing.T) *machine {
 // converse runs a script at a terminal, and answers each question that contains a key of answers. It returns the output.
 func (m *machine) converse(script string, answers map[string]string) string {
 	m.Helper()
-	ctx, cancel := context.WithTimeout(m.Context(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(m.Context(), 12*time.Minute)
 	defer cancel()
 	cmd := m.command(ctx, "trap '' HUP; "+script)
 	terminal, err := pty.Start(cmd)

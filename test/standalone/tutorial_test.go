@@ -32,7 +32,7 @@ type relay struct {
 var relayBlock = regexp.MustCompile(`(?s)\$\(command -v sudo\).*?\nEND\n`)
 
 func newRelay(t *testing.T) *relay {
-	sh(t, `rm -f /etc/ssh/sshd_config.d/*; mkdir /run/sshd; ssh-keygen -A
+	sh(t, `rm -f /etc/ssh/sshd_config.d/*; mkdir -p /run/sshd; ssh-keygen -A
 		useradd --defaults --base-dir /run; mount -t tmpfs tmpfs /var/log`)
 	r := &relay{T: t}
 	r.start()
