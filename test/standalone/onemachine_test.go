@@ -83,7 +83,7 @@ func testOneMachine(t *testing.T, w *world) {
 	// The backups move to another prefix although the SSH session ends while the service is stopped.
 	answers["URL or directory for backups"] += "/moved"
 	m.run(fmt.Sprintf(`AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s setsid --wait sh -c '
-infra-apiserver standalone setup --backups %s | { sed "/is stopped/q"; kill -HUP 0; }' || true`, tests3.AccessKeyID, tests3.SecretAccessKey, answers["URL or directory for backups"]))
+infra-apiserver standalone setup --backups %s 2>&1 | { sed "/is stopped/q"; kill -HUP 0; }' || true`, tests3.AccessKeyID, tests3.SecretAccessKey, answers["URL or directory for backups"]))
 	m.await("infra-apiserver standalone status", "/moved")
 	laptop.run("for name in blog wiki shop; do kubectl-infra backup $name; done")
 	m.powerOff()
