@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
+	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -76,7 +77,7 @@ func (c *Client) CheckOwnRoom(ctx context.Context, contract *v1alpha1.Contract) 
 		return nil
 	}
 	o := offer.Object()
-	if ready := meta.FindStatusCondition(o.Status.Conditions, hostingv1.ConditionProviderReady); ready != nil && ready.Reason == reasonHostDiskFull {
+	if ready := meta.FindStatusCondition(o.Status.Conditions, hostingv1.ConditionProviderReady); ready != nil && ready.Reason == problem.ReasonHostDiskFull {
 		return fmt.Errorf("your own offer cannot start the guest: %s", printable.Line(ready.Message))
 	}
 	size := guestsize.Effective(o.Spec.Provider, guestsize.Size(ptr.Deref(contract.Resources, v1alpha1.ComputeResources{})))
@@ -90,9 +91,6 @@ func (c *Client) CheckOwnRoom(ctx context.Context, contract *v1alpha1.Contract) 
 	}
 	return nil
 }
-
-// reasonHostDiskFull is provider.CodeHostDiskFull, whose package the plugin does not link.
-const reasonHostDiskFull = "HostDiskFull"
 
 // soleOwnOffer returns the account's own offer if no other host may bid, and if none of its guests is about to make room.
 func (c *Client) soleOwnOffer(ctx context.Context, bidders []string) *HostOffer {

@@ -87,7 +87,7 @@ func (c *Client) RefreshReports(ctx context.Context, w *problem.Workspace, subje
 	var mu sync.Mutex // guards warnings
 	for name, stored := range w.Contracts {
 		subject := w.SubjectOfContract(name)
-		if !compute.Held(stored) || compute.Unreachable(stored) || !slices.ContainsFunc(subjects, subject.Concerns) {
+		if !compute.Held(stored) || compute.Unreachable(stored) || !slices.ContainsFunc(subjects, subject.Concerns) || w.PausedHere(subject) {
 			continue
 		}
 		cc := stored.DeepCopy()
@@ -114,7 +114,7 @@ func explainSilence(name, endpoint string, err error) string {
 	if _, ok := errors.AsType[*guestclient.ConnectError](err); ok {
 		return fmt.Sprintf("the port of %s at %s cannot be reached. Check the firewalls on the way. If the guest runs on your server, use --server ssh://USER@HOST.", name, endpoint)
 	}
-	return name + " does not answer although its port is open, so it may have run out of memory. If that lasts, restart it."
+	return name + " does not answer although its port is open, so it may have run out of memory, or its host out of disk space. If that lasts and the host has space, restart it."
 }
 
 // Dismiss stops a loss from being a problem. It updates both the server and the workspace.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -20,6 +21,22 @@ var harmlessCodes = []string{
 
 // codeDiskNotGrown is the only diagnostic code of a guest that still works.
 const codeDiskNotGrown = "DiskNotGrown"
+
+// ReasonHostDiskFull is the diagnostic code of a host that pauses its guests, or has no room for another one.
+const ReasonHostDiskFull = "HostDiskFull"
+
+// PausedHere reports whether the workspace hosts a subject's guest itself, and a full disk has paused its own guests.
+func (w *Workspace) PausedHere(s Subject) bool {
+	for name, cc := range w.Contracts {
+		paused := func(d hosting.ManagedDeployment) bool {
+			return d.Status.DiagnosticCode == ReasonHostDiskFull && cc.Status.Attempt != nil && d.Spec.Tenant == cc.Status.Attempt.DID && d.Spec.Tenant == cc.Status.Winner
+		}
+		if slices.ContainsFunc(w.Hosted, paused) && s.Concerns(w.SubjectOfContract(name)) {
+			return true
+		}
+	}
+	return false
+}
 
 // reasonOfferEnding means that a deleted offer waits for its guests to end.
 const reasonOfferEnding = "Ending"
@@ -43,9 +60,11 @@ func (w *Workspace) ofHost() (problems []Problem) {
 
 func ofOffer(o *hosting.ComputeOffer) (problems []Problem) {
 	s := Subject{Object: "computeoffer/" + o.Name, Kind: view.ComputeOffers.Name, Name: o.Name}
-	for _, c := range view.FailingConditions(o) {
+	failing := view.FailingConditions(o)
+	full := slices.ContainsFunc(failing, func(c metav1.Condition) bool { return c.Reason == ReasonHostDiskFull })
+	for _, c := range failing {
 		// Missing isolation is a lasting property of the machine that the host has chosen.
-		if c.Type == hosting.ConditionIsolated || c.Reason == reasonOfferEnding {
+		if c.Type == hosting.ConditionIsolated || c.Reason == reasonOfferEnding || full && c.Type == view.ConditionDiskAvailable {
 			continue
 		}
 		problems = append(problems, Problem{

@@ -57,7 +57,8 @@ func (f *factory) sshServer() (string, error) {
 	if server == "" && !selectsKubeconfig {
 		source, server = serverVariable, strings.TrimSpace(os.Getenv(serverVariable))
 	}
-	if server == "" || source != serverVariable && !remote.IsAddress(server) {
+	lacksScheme := strings.Contains(server, "@") && !strings.Contains(server, "://")
+	if server == "" || source != serverVariable && !remote.IsAddress(server) && !lacksScheme {
 		return "", nil
 	}
 	if _, err := remote.ParseAddress(server); err != nil {

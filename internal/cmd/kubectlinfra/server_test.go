@@ -132,6 +132,7 @@ func TestEachFailureOnTheWayNamesItsStep(t *testing.T) {
 	l.setStart(t, stopped)
 	l.fails(t, 1, "server cannot connect to the guest: dial tcp "+closed, "kubectl-infra ssh-proxy "+closed+" ssh://server")
 	l.fails(t, 1, "invalid INFRA_SERVER: use the form ssh://USER@HOST", "INFRA_SERVER=alice@server kubectl-infra list")
+	l.fails(t, 1, "invalid --server: use the form ssh://USER@HOST", "kubectl-infra list --server alice@server")
 	l.fails(t, 1, "remove the flags that select a kubeconfig", "kubectl-infra list --server ssh://server --context other")
 	require.NoError(t, os.Remove(filepath.Join(l.sshd.Home, "known_hosts")))
 	require.Regexp(t, `^error: the SSH connection to server has failed: .*\nHost key verification failed`, l.do(t.Context(), "kubectl-infra list").err)

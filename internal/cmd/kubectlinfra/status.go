@@ -151,7 +151,8 @@ func (o *statusOptions) refreshReports(ctx context.Context, f *factory, c *clien
 func (o *statusOptions) selected(w *problem.Workspace, subjects []problem.Subject) []problem.Problem {
 	problems := []problem.Problem{}
 	for _, p := range problem.List(w, o.Clock.Now()) {
-		if len(subjects) == 0 || p.Reason == problem.ReasonUnreadable || slices.ContainsFunc(subjects, p.Concerns) {
+		pauses := p.Reason == problem.ReasonHostDiskFull && slices.ContainsFunc(subjects, w.PausedHere)
+		if len(subjects) == 0 || p.Reason == problem.ReasonUnreadable || pauses || slices.ContainsFunc(subjects, p.Concerns) {
 			problems = append(problems, p)
 		}
 	}

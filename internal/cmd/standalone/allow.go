@@ -93,11 +93,6 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if section == "offer" && !remove {
-				if err := confirmWarning(cmd, c.overcommitWarning(config, dids)); err != nil {
-					return err
-				}
-			}
 			document, err := parseYAML(data)
 			if err != nil {
 				return err
@@ -109,7 +104,12 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 				return fmt.Errorf("%s.%s does not contain %s, so nothing was changed", section, key, missing)
 			}
 			if data, err = names.format(document); err != nil {
-				return err
+				return fmt.Errorf("%w; edit %s first, and restart the service", err, c.configPath())
+			}
+			if section == "offer" && !remove {
+				if err := confirmWarning(cmd, c.overcommitWarning(config, dids)); err != nil {
+					return err
+				}
 			}
 			if err := installation.WritePrivate(c.configPath(), data); err != nil {
 				return err

@@ -2,7 +2,6 @@ package standalone
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -12,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/guestsize"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -111,7 +112,7 @@ func (h hardware) parseCapacity(value, provider string) (c hosting.OfferedCapaci
 		case key == "storage" && isSize:
 			c.Storage = units.Bytes(size.Value())
 		default:
-			return c, errors.New("use whole, half, or limits such as cpu=16,memory=8Gi,storage=100Gi,guests=10")
+			return c, fmt.Errorf("%q has an unknown key, lacks a unit or is too small: use whole, half, or limits such as cpu=16,memory=8Gi,storage=100Gi,guests=10", part)
 		}
 	}
 	if limit := freespace.MemoryForGuests(h.memory); provider == qemu.Name && c.Memory != nil && c.Memory.Value() > limit {
@@ -149,6 +150,10 @@ func (s *setup) changeCapacity(o *Offer, value string) error {
 		return q.String()
 	}
 	s.line("Capacity", "the guests' sizes may add up to %s of cpu, %s of memory and %s of storage", limit(o.Capacity.CPU), limit(o.Capacity.Memory), limit(o.Capacity.Storage))
+	usual := client.WithGuest(hosting.OfferedCapacity{}, guestsize.Effective(o.provider(), guestsize.Size{}))
+	if exceeded := client.ExceededLimits("capacity", o.Capacity, usual); exceeded != nil {
+		s.line("", "Warning: no guest of the default size fits: %s", strings.Join(exceeded, "; "))
+	}
 	return nil
 }
 

@@ -62,6 +62,7 @@ func TestOfferToWarnsOfAnOvercommittedMachine(t *testing.T) {
 	m.edit("provider: local,", "provider: container, address: 127.0.0.1,")
 	m.edit("name: host", "name: "+installation.DefaultImage().Name)
 	require.NotContains(t, m.run("setup", "--capacity", "whole"), "promises more")
+	require.Contains(t, m.run("setup", "--capacity", "storage=5Gi"), "no guest of the default size fits")
 	const friend = "did:web:friend.example.com"
 	out, err := m.atTerminal("n\n", "offer-to", friend)
 	require.ErrorContains(t, err, "nothing was changed")

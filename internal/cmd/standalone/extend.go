@@ -138,7 +138,7 @@ func (s *setup) checkOfferFlags(old *Config) error {
 	if len(flags) == 0 {
 		return nil
 	}
-	if slices.Contains(flags, "--address") && old.offersOnlyToItself() {
+	if slices.Contains(flags, "--address") && old.offersOnlyToItself() && len(s.offerTo) == 0 {
 		advice = ". Your own guests require no address. " + throughSSH
 	}
 	return fmt.Errorf("%s already has an offer with other settings: remove %s, or edit the file to change the offer%s", s.configPath(), strings.Join(flags, " and "), advice)

@@ -69,6 +69,9 @@ func (c *cli) newSetup() *cobra.Command {
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := s.run(cmd, strings.Join(args, ""))
+			if errors.Is(err, context.Canceled) {
+				return errors.New("the setup was interrupted: run the command again")
+			}
 			if refused := errors.Is(err, pdsnet.ErrAddressRefused); refused && exists(s.configPath()) {
 				return fmt.Errorf("%w; if that address is yours, set allowPrivateAddresses: true in %s", err, s.configPath())
 			} else if refused {
