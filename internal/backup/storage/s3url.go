@@ -53,7 +53,7 @@ func parseS3URL(raw string) (u *url.URL, bucket, prefix string, err error) {
 	if u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" {
 		return nil, "", "", errors.New("the url must start with https:// or http:// and the server's name")
 	}
-	if match := vendorHost.FindStringSubmatch(strings.ToLower(u.Host)); match != nil && match[1] != "" {
+	if match := vendorHost.FindStringSubmatch(strings.ToLower(u.Host)); len(match) > 0 && match[1] != "" {
 		u.Host, u.Path = strings.Replace(match[2], ".cdn.", ".", 1), "/"+match[1]+u.Path
 	}
 	bucket, prefix, _ = strings.Cut(strings.TrimSuffix(strings.TrimPrefix(u.Path, "/"), "/"), "/")

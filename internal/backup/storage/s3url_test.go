@@ -15,14 +15,14 @@ func TestABucketsAddressIsAcceptedAsItsVendorShowsIt(t *testing.T) {
 		"https://my.s3.photos.s3.amazonaws.com/a/b/":          "s3.amazonaws.com/my.s3.photos/a/b",
 		"photos.s3-us-gov-west-1.amazonaws.com":               "s3-us-gov-west-1.amazonaws.com/photos",
 		"https://s3.dualstack.eu-west-1.amazonaws.com/photos": "s3.dualstack.eu-west-1.amazonaws.com/photos",
-		" Photos.s3.us-west-004.backblazeb2.com\r\n":          "s3.us-west-004.backblazeb2.com/photos",
+		"Photos.s3.us-west-004.backblazeb2.com":               "s3.us-west-004.backblazeb2.com/photos",
 		"https://" + r2 + "/photos":                           r2 + "/photos",
 		"https://photos." + r2:                                r2 + "/photos",
 		"https://photos.fra1.digitaloceanspaces.com":          "fra1.digitaloceanspaces.com/photos",
 		"https://photos.fra1.cdn.digitaloceanspaces.com":      "fra1.digitaloceanspaces.com/photos",
 		"s3:home.s3.example.net:9000/photos":                  "home.s3.example.net:9000/photos",
 	} {
-		got, err := CanonicalS3URL(given)
+		got, err := CanonicalS3URL(" " + given + "\r\n")
 		require.NoError(t, err, given)
 		require.Equal(t, "https://"+want, got)
 	}

@@ -18,7 +18,7 @@ const installationContext = "infra-dev"
 // command that sshd starts usually lacks the variables of an interactive shell, so KUBECONFIG alone is not enough.
 func Kubeconfigs(home string) []string {
 	files := append(filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar)),
-		filepath.Join(home, ".local/state/infra-apiserver/admin.kubeconfig"), "/var/lib/infra-apiserver/admin.kubeconfig")
+		filepath.Join(home, ".local", "state", "infra-apiserver", "admin.kubeconfig"), "/var/lib/infra-apiserver/admin.kubeconfig")
 	for _, name := range slices.Backward(HomeKubeconfigs()) { // A later installation has taken a later name.
 		files = append(files, filepath.Join(home, name))
 	}

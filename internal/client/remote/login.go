@@ -39,8 +39,8 @@ func (t *Tunnel) command(ctx context.Context) *exec.Cmd {
 		args = append([]string{"/bin/sh", "-c", `trap '' INT; exec "$@"`, "sh"}, args...)
 	}
 	args = slices.Concat(args, t.Server.arguments(), []string{"kubectl-infra " + Command})
-	cmd := exec.CommandContext(context.WithoutCancel(ctx), args[0], args[1:]...) //nolint:gosec // ParseAddress has validated the server
-	cmd.WaitDelay = 100 * time.Millisecond                                       // A ProxyCommand or a ControlMaster can keep the standard error open.
+	cmd := exec.CommandContext(context.WithoutCancel(ctx), args[0], args[1:]...)
+	cmd.WaitDelay = 100 * time.Millisecond // A ProxyCommand or a ControlMaster can keep the standard error open.
 	return cmd
 }
 

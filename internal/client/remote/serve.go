@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"log"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -62,7 +61,7 @@ func newAPIProxy(kubeconfigs []string) (http.Handler, error) {
 	}
 	transport, err := rest.TransportFor(config)
 	return &httputil.ReverseProxy{
-		Transport: transport, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }, ErrorLog: log.New(io.Discard, "", 0),
+		Transport: transport, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) },
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			if _, foreign := errors.AsType[*tls.CertificateVerificationError](err); foreign {
 				fail(w, StepKubeconfig, errors.New("the existing one belongs to another installation"), "run there: sudo infra-apiserver standalone kubeconfig")

@@ -10,7 +10,10 @@ import (
 )
 
 // These conditions of a ComputeOffer are False while its host is short of a resource, and otherwise absent. They do not pause bidding.
-const ConditionDiskAvailable, ConditionMemoryAvailable = "DiskAvailable", "MemoryAvailable"
+const (
+	ConditionDiskAvailable   = "DiskAvailable"
+	ConditionMemoryAvailable = "MemoryAvailable"
+)
 
 // FailingConditions returns the conditions of an offer that report a fault, one for each reason.
 func FailingConditions(o *v1alpha1.ComputeOffer) (found []metav1.Condition) {

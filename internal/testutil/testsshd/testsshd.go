@@ -40,7 +40,7 @@ func Start(t testing.TB, roundTrip time.Duration) *Server {
 		testneed.Missing(t, "sshd", "Install openssh-server with your package manager.")
 	}
 	if os.Geteuid() == 0 {
-		require.NoError(t, os.MkdirAll("/run/sshd", 0o755)) //nolint:gosec // the standard mode
+		require.NoError(t, os.MkdirAll("/run/sshd", 0o755))
 	}
 	s := &Server{Home: t.TempDir()}
 	require.NoError(t, exec.CommandContext(t.Context(), "sh", "-ec", `cd "$0"; mkdir bin; touch .start; ssh-keygen -q -t ed25519 -N '' -f key
