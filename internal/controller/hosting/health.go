@@ -15,7 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting/decision"
-	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/model/shortage"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -60,7 +60,7 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 	if checks {
 		maps.Copy(problems, problemsOf(ctx, checker, o))
 		if w, ok := p.(warner); ok {
-			problems[view.ConditionDiskAvailable], problems[view.ConditionMemoryAvailable] = w.DiskWarning(ctx), w.MemoryWarning()
+			problems[shortage.ConditionDiskAvailable], problems[shortage.ConditionMemoryAvailable] = w.DiskWarning(ctx), w.MemoryWarning()
 		}
 		requeueAt = r.clock.Now().Add(healthInterval)
 		if p.OwnDisk() {
@@ -71,7 +71,7 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 	if next.Status.ReportedBy == nil {
 		next.Status.ReportedBy = map[string]string{}
 	}
-	for _, kind := range []string{v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, view.ConditionDiskAvailable, view.ConditionMemoryAvailable} {
+	for _, kind := range []string{v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, shortage.ConditionDiskAvailable, shortage.ConditionMemoryAvailable} {
 		// Several hosts can run the same provider. As long as the offer's spec is unchanged, only
 		// the host that reported a problem may change that report.
 		was := meta.FindStatusCondition(o.Status.Conditions, kind)

@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clocktesting "k8s.io/utils/clock/testing"
 
-	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -71,8 +70,8 @@ type warningProvider struct {
 func (p *warningProvider) DiskWarning(context.Context) *provider.Problem { return p.disk }
 func (p *warningProvider) MemoryWarning() *provider.Problem              { return p.memory }
 
-func TestAWarningNeedsAttentionButLeavesTheProviderReady(t *testing.T) {
-	offer := &v1alpha1.ComputeOffer{Status: v1alpha1.ComputeOfferStatus{Conditions: []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue}}}}
+func TestAWarningLeavesTheProviderReady(t *testing.T) {
+	offer := &v1alpha1.ComputeOffer{}
 	failing := func(p *warningProvider) (conditions []string) {
 		_, err := (&healthReconciler{
 			providers: map[string]provider.Provider{"": p}, clock: clocktesting.NewFakePassiveClock(time.Now()),
@@ -80,12 +79,12 @@ func TestAWarningNeedsAttentionButLeavesTheProviderReady(t *testing.T) {
 			updateStatus: func(_ context.Context, _ poolKey, o *v1alpha1.ComputeOffer) error { offer = o; return nil },
 		}).Reconcile(t.Context(), poolKey{})
 		require.NoError(t, err)
-		for _, c := range view.FailingConditions(offer) {
-			conditions = append(conditions, c.Type+" "+c.Reason)
+		for _, c := range offer.Status.Conditions {
+			conditions = append(conditions, c.Type+"="+string(c.Status)+" "+c.Reason)
 		}
 		return conditions
 	}
 	short := &warningProvider{disk: &provider.Problem{Code: "Disk"}, memory: &provider.Problem{Code: "Memory"}}
-	require.Equal(t, []string{"DiskAvailable Disk", "MemoryAvailable Memory"}, failing(short))
+	require.Equal(t, []string{"DiskAvailable=False Disk", "MemoryAvailable=False Memory"}, failing(short))
 	require.Empty(t, failing(&warningProvider{}))
 }

@@ -6,13 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/shortage"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
-)
-
-// These conditions of a ComputeOffer are False while its host is short of a resource, and otherwise absent. They do not pause bidding.
-const (
-	ConditionDiskAvailable   = "DiskAvailable"
-	ConditionMemoryAvailable = "MemoryAvailable"
 )
 
 // FailingConditions returns the conditions of an offer that report a fault, one for each reason.
@@ -26,7 +21,7 @@ func FailingConditions(o *v1alpha1.ComputeOffer) (found []metav1.Condition) {
 	for _, c := range o.Status.Conditions {
 		var failing bool
 		switch c.Type {
-		case v1alpha1.ConditionReady, v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, v1alpha1.ConditionIsolated, ConditionDiskAvailable, ConditionMemoryAvailable:
+		case v1alpha1.ConditionReady, v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, v1alpha1.ConditionIsolated, shortage.ConditionDiskAvailable, shortage.ConditionMemoryAvailable:
 			failing = c.Status != metav1.ConditionTrue
 		case v1alpha1.ConditionRecoveryNeeded:
 			failing = c.Status == metav1.ConditionTrue
