@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"socialweb.computer/infra-apiserver/internal/client/remote"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	clientscheme "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
@@ -137,7 +139,9 @@ func (l *GuestList) follow(ctx context.Context, report func(*GuestList) error) e
 	for _, s := range l.sources {
 		o := &metav1.ListOptions{Watch: true, ResourceVersion: s.resourceVersion}
 		w, err := s.client.API.RESTClient().Get().Resource(s.kind.Resource).VersionedParams(o, clientscheme.ParameterCodec).Watch(ctx)
-		if err != nil {
+		if _, lost := errors.AsType[*remote.Error](err); lost {
+			return nil // The next list reports a failure that lasts.
+		} else if err != nil {
 			return err
 		}
 		readers.Go(func() {
