@@ -139,7 +139,7 @@ func (l *GuestList) follow(ctx context.Context, report func(*GuestList) error) e
 	for _, s := range l.sources {
 		o := &metav1.ListOptions{Watch: true, ResourceVersion: s.resourceVersion}
 		w, err := s.client.API.RESTClient().Get().Resource(s.kind.Resource).VersionedParams(o, clientscheme.ParameterCodec).Watch(ctx)
-		if _, lost := errors.AsType[*remote.Error](err); lost {
+		if _, lost := errors.AsType[*remote.Error](err); lost || errors.Is(err, context.Canceled) { // The end of an earlier watch cancels this one.
 			return nil // The next list reports a failure that lasts.
 		} else if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"net/http"
 	"testing"
 
@@ -22,4 +23,7 @@ func TestAWatchThatLosesItsTunnelAtTheStartEndsLikeAnyOther(t *testing.T) {
 	require.NoError(t, err)
 	l := &GuestList{sources: []listSource{{client: c, kind: Infras}}}
 	require.NoError(t, l.follow(t.Context(), nil))
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.NoError(t, l.follow(ended, nil))
 }
