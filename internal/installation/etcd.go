@@ -47,7 +47,7 @@ func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
 	if err := checkStore(dir); err != nil {
-		return nil, explainStoreError(dir, err)
+		return nil, explainStoreError(dir, fmt.Errorf("%w: %w", errCheckFailed, err))
 	}
 	e := &Etcd{}
 	sockets := dir
@@ -89,8 +89,7 @@ func etcdConfig(dir string, client, peer url.URL) *embed.Config {
 	cfg.AdvertisePeerUrls = []url.URL{peer}
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
 	// The only member needs no heartbeats, but each tick wakes an idle server, and a start waits for up
-	// to one election timeout, which must be at least five ticks. Do not shorten that wait by sending Raft
-	// a message that starts the election: Raft can panic if it arrives while etcd replays its log.
+	// to one election timeout, which must be at least five ticks.
 	cfg.TickMs, cfg.ElectionMs = 50, 250
 	// If a resource has no writes, its watch bookmarks advance only when etcd sends a progress
 	// notification.

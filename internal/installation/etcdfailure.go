@@ -9,14 +9,20 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"google.golang.org/protobuf/proto"
 )
 
 // maxEtcdLog is the size in bytes at which etcd.log is truncated.
@@ -24,6 +30,14 @@ const maxEtcdLog = 8 << 20
 
 // EtcdDatabase returns the path of the database file of the etcd in dir.
 func EtcdDatabase(dir string) string { return filepath.Join(dir, "data", "member", "snap", "db") }
+
+var errCheckFailed = errors.New("the check of its database has failed")
+
+// evidenceOfDamage contains the errors that show that a file of the store is missing or has wrong contents.
+var evidenceOfDamage = []error{
+	errCheckFailed, io.ErrUnexpectedEOF, proto.Error, walpb.ErrCRCMismatch, snap.ErrCRCMismatch, snap.ErrNoDBSnapshot,
+	wal.ErrCRCMismatch, wal.ErrFileNotFound, wal.ErrMetadataConflict, wal.ErrSliceOutOfRange, wal.ErrSnapshotMismatch, wal.ErrSnapshotNotFound,
+}
 
 // explainStoreError adds the likely cause and the remedy to an error that stops the etcd in dir.
 func explainStoreError(dir string, err error) error {
@@ -41,6 +55,8 @@ func explainStoreError(dir string, err error) error {
 		return fmt.Errorf("cannot use the store %s: %w", dir, err)
 	case errors.As(err, &socket), is(syscall.EPERM), is(syscall.ENOLCK):
 		return fmt.Errorf("cannot use the store %s: keep it on a local file system that allows writes, sockets and locks (%w)", dir, err)
+	case !slices.ContainsFunc(evidenceOfDamage, func(evidence error) bool { return errors.Is(err, evidence) }):
+		return fmt.Errorf("the store %s has failed for an unknown reason: start again, and if that fails too, keep the directory and read its file etcd.log (%w)", dir, err)
 	}
 	return fmt.Errorf("the store %s is damaged: run infra-apiserver standalone restore FILE, or if you have no backup, move that directory away, "+
 		"start again and follow \"The store was lost\" in docs/recovery.md; guests keep their disks (%w)", dir, err)
@@ -117,6 +133,9 @@ type exitWithRemedy string
 
 // OnWrite implements zapcore.CheckWriteHook.
 func (dir exitWithRemedy) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
+	if isEarlyElection(entry.Message) {
+		return
+	}
 	err := errors.New(entry.Message)
 	for _, field := range fields {
 		if cause, ok := field.Interface.(error); ok {
@@ -125,4 +144,11 @@ func (dir exitWithRemedy) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.
 	}
 	fmt.Fprintln(os.Stderr, "Error:", explainStoreError(string(dir), err))
 	os.Exit(1)
+}
+
+// isEarlyElection recognizes a harmless race at the start of etcd 3.7, for which Raft has only a message. etcd can compact
+// the entries that it has replayed before it tells Raft that they are applied. If an election is due at that moment, Raft
+// cannot search them for a pending change of the members. There is none, which Raft also concludes if its logger returns.
+func isEarlyElection(message string) bool {
+	return strings.HasPrefix(message, "error scanning unapplied entries") && strings.HasSuffix(message, raft.ErrCompacted.Error())
 }

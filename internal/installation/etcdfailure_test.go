@@ -2,6 +2,7 @@ package installation
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -13,6 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // Some kinds of damage to the store make etcd exit the process. The test therefore starts etcd in a
@@ -81,4 +85,37 @@ func TestUnsuitableFileSystemIsNotReportedAsDamage(t *testing.T) {
 	require.ErrorContains(t, explainStoreError("store", err), "cannot use the store")
 	require.ErrorContains(t, explainStoreError("store", syscall.EPERM), "cannot use the store")
 	require.ErrorContains(t, explainStoreError("store", syscall.ENOLCK), "cannot use the store")
+}
+
+func TestUnknownFailureIsNotReportedAsDamage(t *testing.T) {
+	err := explainStoreError("store", errors.New("something new"))
+	require.ErrorContains(t, err, "start again")
+	require.NotContains(t, err.Error(), "is damaged")
+}
+
+// The test takes etcd's steps at a start, in an order that a busy machine can cause.
+func TestElectionDuringTheReplayOfTheLogSucceeds(t *testing.T) {
+	one, log := new(uint64(1)), raft.NewMemoryStorage()
+	require.NoError(t, log.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: one, Term: one, ConfState: &raftpb.ConfState{Voters: []uint64{1}}}}))
+	require.NoError(t, log.Append([]*raftpb.Entry{{Term: one, Index: new(uint64(2))}, {Term: one, Index: new(uint64(3))}}))
+	require.NoError(t, log.SetHardState(&raftpb.HardState{Term: one, Commit: new(uint64(3))}))
+	node, err := raft.NewRawNode(&raft.Config{
+		ID: 1, ElectionTick: 5, HeartbeatTick: 1, Storage: log, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 1, PreVote: true,
+		Logger: etcdserver.NewRaftLoggerZap(newEtcdLogger(t.TempDir())),
+	})
+	require.NoError(t, err)
+	replay := node.Ready()
+	require.Len(t, replay.CommittedEntries, 2)
+	require.NoError(t, log.Compact(2))
+	for range 10 {
+		node.Tick()
+	}
+	node.Advance(replay)
+	for node.HasReady() {
+		ready := node.Ready()
+		require.NoError(t, log.Append(ready.Entries))
+		node.Advance(ready)
+	}
+	require.Equal(t, raft.StateLeader, node.Status().RaftState)
+	require.EqualValues(t, 4, node.Status().Applied)
 }
