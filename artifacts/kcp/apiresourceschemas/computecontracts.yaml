@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-0454a718.computecontracts.socialweb.computer
+  name: v1alpha1-cb21634c.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -717,6 +717,14 @@ spec:
               description: checksDigest identifies the checks and the power request
                 to which the condition Healthy applies.
               type: string
+            closedPorts:
+              description: closedPorts lists the ports of routes at which nothing
+                listens. It is set together with the condition RoutesOpen.
+              items:
+                format: int32
+                type: integer
+              type: array
+              x-kubernetes-list-type: set
             conditions:
               description: conditions of the contract. The deployment controller sets
                 WorkspaceBound.

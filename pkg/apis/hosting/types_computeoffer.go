@@ -168,6 +168,9 @@ type ComputeOfferStatus struct {
 	// reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The
 	// name is empty if the provider's disks are on no particular host.
 	ReportedBy map[string]string
+	// freeStorage maps the name of each host to the space that guests can still use there, rounded up to whole GiB. It
+	// includes the space of kept disks. It is absent unless a full disk would pause the guests.
+	FreeStorage map[string]resource.Quantity
 	// platforms describes what the guests of each image run on. The hosting controller writes it.
 	Platforms []ImagePlatform
 }

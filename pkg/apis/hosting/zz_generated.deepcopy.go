@@ -6,6 +6,7 @@
 package hosting
 
 import (
+	resource "k8s.io/apimachinery/pkg/api/resource"
 	v1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	runtime "k8s.io/apimachinery/pkg/runtime"
 )
@@ -170,6 +171,13 @@ func (in *ComputeOfferStatus) DeepCopyInto(out *ComputeOfferStatus) {
 		*out = make(map[string]string, len(*in))
 		for key, val := range *in {
 			(*out)[key] = val
+		}
+	}
+	if in.FreeStorage != nil {
+		in, out := &in.FreeStorage, &out.FreeStorage
+		*out = make(map[string]resource.Quantity, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val.DeepCopy()
 		}
 	}
 	if in.Platforms != nil {

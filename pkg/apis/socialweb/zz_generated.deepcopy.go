@@ -545,6 +545,11 @@ func (in *ComputeContractStatus) DeepCopyInto(out *ComputeContractStatus) {
 		in, out := &in.UnhealthySince, &out.UnhealthySince
 		*out = (*in).DeepCopy()
 	}
+	if in.ClosedPorts != nil {
+		in, out := &in.ClosedPorts, &out.ClosedPorts
+		*out = make([]int32, len(*in))
+		copy(*out, *in)
+	}
 	if in.EndsAt != nil {
 		in, out := &in.EndsAt, &out.EndsAt
 		*out = (*in).DeepCopy()

@@ -3196,6 +3196,20 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 							},
 						},
 					},
+					"freeStorage": {
+						SchemaProps: spec.SchemaProps{
+							Description: "freeStorage maps the name of each host to the space that guests can still use there, rounded up to whole GiB. It includes the space of kept disks. It is absent unless a full disk would pause the guests.",
+							Type:        []string{"object"},
+							AdditionalProperties: &spec.SchemaOrBool{
+								Allows: true,
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(resource.Quantity{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"platforms": {
 						VendorExtensible: spec.VendorExtensible{
 							Extensions: spec.Extensions{
@@ -3221,7 +3235,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1alpha1.ImagePlatform{}.OpenAPIModelName(), v1alpha1.KeptDisksStatus{}.OpenAPIModelName(), v1alpha1.RecordReference{}.OpenAPIModelName(), v1alpha1.WarmPoolStatus{}.OpenAPIModelName()},
+			resource.Quantity{}.OpenAPIModelName(), v1.Condition{}.OpenAPIModelName(), v1alpha1.ImagePlatform{}.OpenAPIModelName(), v1alpha1.KeptDisksStatus{}.OpenAPIModelName(), v1alpha1.RecordReference{}.OpenAPIModelName(), v1alpha1.WarmPoolStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -6104,6 +6118,25 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 						SchemaProps: spec.SchemaProps{
 							Description: "unhealthySince is set if the checks were failing when they started over, for example at a restart. It is removed when they pass.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"closedPorts": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "set",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "closedPorts lists the ports of routes at which nothing listens. It is set together with the condition RoutesOpen.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"integer"},
+										Format: "int32",
+									},
+								},
+							},
 						},
 					},
 					"userDataKeepsRunning": {

@@ -226,6 +226,10 @@ type ComputeOfferStatus struct {
 	// name is empty if the provider's disks are on no particular host.
 	// +optional
 	ReportedBy map[string]string `json:"reportedBy,omitempty"`
+	// freeStorage maps the name of each host to the space that guests can still use there, rounded up to whole GiB. It
+	// includes the space of kept disks. It is absent unless a full disk would pause the guests.
+	// +optional
+	FreeStorage map[string]resource.Quantity `json:"freeStorage,omitempty"`
 	// platforms describes what the guests of each image run on. The hosting controller writes it.
 	// +optional
 	// +listType=map

@@ -254,6 +254,10 @@ type ComputeContractStatus struct {
 	// removed when they pass.
 	// +optional
 	UnhealthySince *metav1.Time `json:"unhealthySince,omitempty"`
+	// closedPorts lists the ports of routes at which nothing listens. It is set together with the condition RoutesOpen.
+	// +optional
+	// +listType=set
+	ClosedPorts []int32 `json:"closedPorts,omitempty"`
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
 	// +optional
 	UserDataKeepsRunning bool `json:"userDataKeepsRunning,omitempty"`

@@ -437,6 +437,12 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: checksDigest
       type:
         scalar: string
+    - name: closedPorts
+      type:
+        list:
+          elementType:
+            scalar: numeric
+          elementRelationship: associative
     - name: conditions
       type:
         list:

@@ -60,6 +60,8 @@ type ComputeContractStatusApplyConfiguration struct {
 	// unhealthySince is set if the checks were failing when they started over, for example at a restart. It is
 	// removed when they pass.
 	UnhealthySince *v1.Time `json:"unhealthySince,omitempty"`
+	// closedPorts lists the ports of routes at which nothing listens. It is set together with the condition RoutesOpen.
+	ClosedPorts []int32 `json:"closedPorts,omitempty"`
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
 	UserDataKeepsRunning *bool `json:"userDataKeepsRunning,omitempty"`
 	// endsAt is when the host will end the guest. It is set together with the condition Ending.
@@ -238,6 +240,16 @@ func (b *ComputeContractStatusApplyConfiguration) WithChecksDigest(value string)
 // If called multiple times, the UnhealthySince field is set to the value of the last call.
 func (b *ComputeContractStatusApplyConfiguration) WithUnhealthySince(value v1.Time) *ComputeContractStatusApplyConfiguration {
 	b.UnhealthySince = &value
+	return b
+}
+
+// WithClosedPorts adds the given value to the ClosedPorts field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the ClosedPorts field.
+func (b *ComputeContractStatusApplyConfiguration) WithClosedPorts(values ...int32) *ComputeContractStatusApplyConfiguration {
+	for i := range values {
+		b.ClosedPorts = append(b.ClosedPorts, values[i])
+	}
 	return b
 }
 

@@ -119,6 +119,11 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: did
       type:
         scalar: string
+    - name: freeStorage
+      type:
+        map:
+          elementType:
+            namedType: io.k8s.apimachinery.pkg.api.resource.Quantity
     - name: guests
       type:
         scalar: numeric

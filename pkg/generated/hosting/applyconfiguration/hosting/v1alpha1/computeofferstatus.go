@@ -3,6 +3,7 @@
 package v1alpha1
 
 import (
+	resource "k8s.io/apimachinery/pkg/api/resource"
 	v1 "k8s.io/client-go/applyconfigurations/meta/v1"
 )
 
@@ -29,6 +30,9 @@ type ComputeOfferStatusApplyConfiguration struct {
 	// reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The
 	// name is empty if the provider's disks are on no particular host.
 	ReportedBy map[string]string `json:"reportedBy,omitempty"`
+	// freeStorage maps the name of each host to the space that guests can still use there, rounded up to whole GiB. It
+	// includes the space of kept disks. It is absent unless a full disk would pause the guests.
+	FreeStorage map[string]resource.Quantity `json:"freeStorage,omitempty"`
 	// platforms describes what the guests of each image run on. The hosting controller writes it.
 	Platforms []ImagePlatformApplyConfiguration `json:"platforms,omitempty"`
 }
@@ -110,6 +114,20 @@ func (b *ComputeOfferStatusApplyConfiguration) WithReportedBy(entries map[string
 	}
 	for k, v := range entries {
 		b.ReportedBy[k] = v
+	}
+	return b
+}
+
+// WithFreeStorage puts the entries into the FreeStorage field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, the entries provided by each call will be put on the FreeStorage field,
+// overwriting an existing map entries in FreeStorage field with the same key.
+func (b *ComputeOfferStatusApplyConfiguration) WithFreeStorage(entries map[string]resource.Quantity) *ComputeOfferStatusApplyConfiguration {
+	if b.FreeStorage == nil && len(entries) > 0 {
+		b.FreeStorage = make(map[string]resource.Quantity, len(entries))
+	}
+	for k, v := range entries {
+		b.FreeStorage[k] = v
 	}
 	return b
 }
