@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -90,6 +91,55 @@ func (c *Client) CheckOwnRoom(ctx context.Context, contract *v1alpha1.Contract) 
 		return fmt.Errorf("your own offer has no room for the guest: %s\n%s", strings.Join(exceeded, "; "), CapacityAdvice(o, needed))
 	}
 	return nil
+}
+
+// systemBytes is the least that the system of a new guest takes on its host's disk.
+const systemBytes = 1 << 30
+
+// CheckDisk returns an error if new guests with the given bytes of data would fill the disks of an offer's hosts.
+func CheckDisk(o *hostingv1.ComputeOffer, data ...int64) error {
+	var free, needed int64
+	for _, q := range o.Status.FreeStorage {
+		free += q.Value()
+	}
+	for _, bytes := range data {
+		needed += systemBytes + bytes
+	}
+	if len(o.Status.FreeStorage) == 0 || needed <= free {
+		return nil
+	}
+	return fmt.Errorf("the data requires %s on the host's disk, which has at most %s free, and a full disk pauses all guests: delete files, or enlarge the disk",
+		units.FormatSize(needed), units.FormatSize(free))
+}
+
+// checkOwnDisk is like CheckOwnRoom for the data that a replacement restores. Hosts admit a guest without knowing its data.
+func (c *Client) checkOwnDisk(ctx context.Context, contract *v1alpha1.Contract, bytes int64, o *DataOptions) error {
+	if bytes < systemBytes { // The host keeps that much free for each new guest.
+		return nil
+	}
+	offer := c.soleOwnOffer(ctx, contract.BidderDIDs)
+	if offer == nil {
+		return nil
+	}
+	return offer.checkCopy(contract, bytes, o.StopFirst)
+}
+
+func (o *HostOffer) checkCopy(contract *v1alpha1.Contract, bytes int64, stopFirst bool) error {
+	size := guestsize.Effective(o.object.Spec.Provider, guestsize.Size(ptr.Deref(contract.Resources, v1alpha1.ComputeResources{})))
+	oldDiskGivesWay := stopFirst && len(excesses(o.object.Spec.Capacity, WithGuest(o.Used, size))) > 0
+	if err := CheckDisk(o.object, bytes); err != nil && !oldDiskGivesWay {
+		return fmt.Errorf("nothing was changed, because %w\n  To reuse the old guest's space instead, limit the offer to its present guests, and add --stop-first. "+
+			"On the server, run: sudo infra-apiserver standalone setup --start --capacity guests=%d", err, *o.Used.Guests)
+	}
+	return nil
+}
+
+// dataToMove returns the size of the newest backup. It returns 0 if a new guest already has its place.
+func (p *guestPair) dataToMove() int64 {
+	if known := p.remembered().Backups; len(known) > 0 && p.next == nil {
+		return known[0].Size
+	}
+	return 0
 }
 
 // soleOwnOffer returns the account's own offer if no other host may bid, and if none of its guests is about to make room.

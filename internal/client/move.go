@@ -70,6 +70,9 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 	edited := p.spec.DeepCopy()
 	edited.BidderDIDs = []string{host}
 	if !there && !slices.Equal(p.spec.BidderDIDs, edited.BidderDIDs) {
+		if err := c.checkOwnDisk(ctx, edited, p.dataToMove(), o); err != nil {
+			return nil, err
+		}
 		if err := p.confirmMove(ctx, host, o); err != nil {
 			return nil, err
 		}

@@ -208,7 +208,7 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 			(len(edited.BidderDIDs) == 0 || slices.Contains(edited.BidderDIDs, cc.Status.Winner)) && !compute.WrongPlatform(&wanted, cc)
 	}
 	if p.running() && !fits(p.current) {
-		if err := cmp.Or(p.requireReplace(), p.checkHandover(), p.checkStopFirst(o)); err != nil {
+		if err := cmp.Or(p.requireReplace(), p.checkHandover(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
 		if err := o.confirm(ctx, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {

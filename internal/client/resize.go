@@ -68,7 +68,7 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *Data
 		fate, err = "The guest loses all files outside "+p.paths()+".", p.checkHandover()
 	}
 	if p.running() {
-		if err := cmp.Or(err, p.requireReplace(), p.checkStopFirst(o)); err != nil {
+		if err := cmp.Or(err, p.requireReplace(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
 		if err := o.confirm(ctx, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+p.unchecked()); err != nil {

@@ -88,7 +88,7 @@ func (p *guestPair) checkStopFirst(o *DataOptions) error {
 		return fmt.Errorf("--stop-first: the host has announced the end of %s and may not start another guest, so nothing was changed: "+
 			"run kubectl infra move %s --to HOST", p, p.args())
 	}
-	o.Warn(stopFirstRisks)
+	o.Warn("if the host has no room for both guests, " + stopFirstRisks)
 	return nil
 }
 

@@ -66,6 +66,7 @@ func (p *Plan) checkOffer(offer *Offer) {
 		return
 	}
 	var fitting, excess []string
+	var data []int64
 	all, admitted, guests := offer.Used, offer.Used, 0
 	for i := range p.Items {
 		item := &p.Items[i]
@@ -73,6 +74,9 @@ func (p *Plan) checkOffer(offer *Offer) {
 			continue
 		}
 		guests++
+		if report := p.report(item.Ref); report != nil {
+			data = append(data, report.Backup.Size)
+		}
 		p.checkArchitecture(item, offer)
 		size := guestsize.Effective(offer.Spec.Provider, guestsize.Size(ptr.Deref(item.Declared.Resources, v1alpha1.ComputeResources{})))
 		if exceeded := client.ExceededSize(offer.ComputeOffer, size); exceeded != nil {
@@ -82,6 +86,9 @@ func (p *Plan) checkOffer(offer *Offer) {
 		if all = client.WithGuest(all, size); client.ExceededLimits("capacity", offer.Spec.Capacity, client.WithGuest(admitted, size)) == nil {
 			admitted, fitting = client.WithGuest(admitted, size), append(fitting, Name(item))
 		}
+	}
+	if err := client.CheckDisk(offer.ComputeOffer, data...); err != nil && !p.rescue.IgnoreCapacity {
+		p.obstructf("%v\n  To recover only some guests, specify their names. If their files are sparse, add --ignore-capacity.", err)
 	}
 	if excess = append(excess, client.ExceededLimits("capacity", offer.Spec.Capacity, all)...); len(fitting) == guests || p.rescue.IgnoreCapacity {
 		return

@@ -202,3 +202,14 @@ func TestSecondStorageCompletesAPublicInfra(t *testing.T) {
 	require.NoError(t, results["blog"])
 	require.Subset(t, s.changes, []string{"CreateSecret blog", "CompleteInfra blog"})
 }
+
+func TestDataThatWouldFillTheDiskIsAnObstacle(t *testing.T) {
+	s := newSite(t, "blog", "wiki")
+	s.offer.Status.FreeStorage = map[string]resource.Quantity{"server": resource.MustParse("10Gi")}
+	s.repositories["blog"].report.Backup.Size = 5 << 30
+	require.NoError(t, s.plan().Refusal())
+	s.repositories["wiki"].report.Backup.Size = 4 << 30
+	require.ErrorContains(t, s.plan().Refusal(), "a full disk pauses all guests")
+	s.IgnoreCapacity = true
+	require.NoError(t, s.plan().Refusal())
+}

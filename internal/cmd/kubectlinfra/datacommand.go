@@ -89,8 +89,8 @@ func (m *dataCommand) complete(cmd *cobra.Command, f *factory, run dataOperation
 
 // addMoveFlags adds the flags of the commands that replace a guest.
 func (m *dataCommand) addMoveFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&m.stopFirst, "stop-first", false, "End the old guest after its final backup, before the new one starts. "+
-		"Use this if the host has no room for both. The downtime is longer, and another tenant can take the slot.")
+	cmd.Flags().BoolVar(&m.stopFirst, "stop-first", false, "If the host has no room for both guests, end the old one after its final backup, before the new one starts. "+
+		"The downtime is then longer, and another tenant can take the slot.")
 	cmd.Flags().BoolVar(&m.force, "force", false, "Continue a restore or an abort although the other guest may still serve, "+
 		"or has writes that neither a backup nor a kept disk contains.")
 }

@@ -93,7 +93,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	o.backupLimit.add(flags)
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, `Published TCP port that anyone can reach, such as 80 or http=8080. The host chooses the public port. You can repeat the flag. "" closes all.`)
 	flags.StringVar(&o.from, "from", "", `Start a new project with the data of a backup: NAME@ID, where ID can be "latest".`)
-	flags.BoolVar(&o.stopFirst, "stop-first", false, "In a move or a restore, end the old guest before the new one starts. Use this if the host has no room for both.")
+	flags.BoolVar(&o.stopFirst, "stop-first", false, "In a move or a restore, end the old guest before the new one starts if the host has no room for both.")
 	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask for confirmation. A rollback then keeps the present data.")
 	flags.DurationVar(&o.timeout, "timeout", time.Hour, "How long to wait until the project works.")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")

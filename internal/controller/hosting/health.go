@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
+	apiresource "k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
@@ -42,10 +43,11 @@ type healthReconciler struct {
 	clock     clock.PassiveClock
 }
 
-// warner is a provider that reports when its host is short of a resource. Each method returns nil if it is not.
+// warner is a provider that reports when its host is short of a resource. Each warning is nil if it is not.
 type warner interface {
 	DiskWarning(ctx context.Context) *provider.Problem
 	MemoryWarning() *provider.Problem
+	FreeBytes(ctx context.Context) (bytes int64, known bool)
 }
 
 // Reconcile updates the conditions that describe an offer's provider, and its platforms.
@@ -89,6 +91,9 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 			})
 		}
 	}
+	if p != nil {
+		r.reportFreeStorage(ctx, p, &next.Status)
+	}
 	if reporter, ok := p.(provider.PlatformReporter); ok {
 		next.Status.Platforms = decision.Platforms(o, host, reporter.Platform)
 	} else if p != nil {
@@ -98,6 +103,22 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 		return requeueAt, nil
 	}
 	return requeueAt, framework.IgnoreGone(r.updateStatus(ctx, k, next))
+}
+
+// reportFreeStorage rounds its value, so that the status rarely changes.
+func (r *healthReconciler) reportFreeStorage(ctx context.Context, p provider.Provider, status *v1alpha1.ComputeOfferStatus) {
+	const gib = 1 << 30
+	delete(status.FreeStorage, r.host)
+	w, warns := p.(warner)
+	if !warns {
+		return
+	}
+	if bytes, known := w.FreeBytes(ctx); known {
+		if status.FreeStorage == nil {
+			status.FreeStorage = map[string]apiresource.Quantity{}
+		}
+		status.FreeStorage[r.host] = *apiresource.NewQuantity((bytes+gib-1)/gib*gib, apiresource.BinarySI)
+	}
 }
 
 // reporterOf returns the host that has set a condition of an offer.

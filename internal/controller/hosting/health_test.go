@@ -69,6 +69,7 @@ type warningProvider struct {
 
 func (p *warningProvider) DiskWarning(context.Context) *provider.Problem { return p.disk }
 func (p *warningProvider) MemoryWarning() *provider.Problem              { return p.memory }
+func (p *warningProvider) FreeBytes(context.Context) (int64, bool)       { return 2500 << 20, p.disk != nil }
 
 func TestAWarningLeavesTheProviderReady(t *testing.T) {
 	offer := &v1alpha1.ComputeOffer{}
@@ -86,5 +87,7 @@ func TestAWarningLeavesTheProviderReady(t *testing.T) {
 	}
 	short := &warningProvider{disk: &provider.Problem{Code: "Disk"}, memory: &provider.Problem{Code: "Memory"}}
 	require.Equal(t, []string{"DiskAvailable=False Disk", "MemoryAvailable=False Memory"}, failing(short))
+	require.Equal(t, "3Gi", new(offer.Status.FreeStorage[""]).String())
 	require.Empty(t, failing(&warningProvider{}))
+	require.Empty(t, offer.Status.FreeStorage)
 }

@@ -29,13 +29,24 @@ const (
 
 // hasAvailable reports whether the guests can still write some bytes. Kept disks count as free, because they give way.
 func (p *Provider) hasAvailable(ctx context.Context, space freespace.Space, bytes int64) bool {
-	if bytes -= space.Free; bytes > 0 {
-		entries, _, _ := p.listKept(ctx) // A disk that cannot be read does not count.
-		for _, e := range entries {
-			bytes -= e.bytes.Load()
-		}
+	return space.Free >= bytes || space.Free+p.keptBytes(ctx) >= bytes
+}
+
+func (p *Provider) keptBytes(ctx context.Context) (bytes int64) {
+	entries, _, _ := p.listKept(ctx) // A disk that cannot be read does not count.
+	for _, e := range entries {
+		bytes += e.bytes.Load()
 	}
-	return bytes <= 0
+	return bytes
+}
+
+// FreeBytes returns how much the guests can write until the volume is full. It is known only if they would then be paused.
+func (p *Provider) FreeBytes(ctx context.Context) (bytes int64, known bool) {
+	space, err := p.config.space(p.config.Dir)
+	if _, pauses := p.kind.(Pauser); !pauses || err != nil {
+		return 0, false
+	}
+	return max(0, space.Free+p.keptBytes(ctx)-reserve(space)), true
 }
 
 // admissionProblem returns a problem if one more guest would fill the volume, whatever the offer's capacity allows.
@@ -58,7 +69,8 @@ func (p *Provider) admissionProblem(ctx context.Context) *provider.Problem {
 		"the volume of %s has no room for another guest: delete files on the host or in its guests, or enlarge it, until %d MiB are available", p.config.Dir, required>>20+1)}
 }
 
-// DiskWarning returns a problem well before the guests are paused, or nil. Its message does not change with the free space.
+// DiskWarning returns a problem well before kept disks are deleted or guests are paused, or nil. Its message does not
+// change with the free space.
 func (p *Provider) DiskWarning(ctx context.Context) *provider.Problem {
 	space, err := p.config.space(p.config.Dir)
 	if _, pauses := p.kind.(Pauser); !pauses || err != nil {
@@ -69,12 +81,16 @@ func (p *Provider) DiskWarning(ctx context.Context) *provider.Problem {
 	if p.lowOnDisk.Load() {
 		limit = enough
 	}
-	low := !p.hasAvailable(ctx, space, limit)
+	low := space.Free < limit
 	if p.lowOnDisk.Store(low); !low {
 		return nil
 	}
-	return &provider.Problem{Code: codeDiskAlmostFull, Message: fmt.Sprintf("the volume of %s is almost full, and all guests are paused when it is full: "+
-		"delete files on the host or in its guests, or enlarge it, until %d MiB are available", p.config.Dir, enough>>20+1)}
+	effect := "all guests are paused when it is full"
+	if p.hasAvailable(ctx, space, enough) {
+		effect = "the kept disks of ended guests are deleted early when it is full"
+	}
+	return &provider.Problem{Code: codeDiskAlmostFull, Message: fmt.Sprintf("the volume of %s is almost full, and %s: "+
+		"delete files on the host or in its guests, or enlarge it, until %d MiB are available", p.config.Dir, effect, enough>>20+1)}
 }
 
 // memoryHistory dates the kernel's counter, which a boot resets.

@@ -41,6 +41,8 @@ func TestTheWarningComesBeforeTheRefusalAndThePause(t *testing.T) {
 		space.Free = step.freeMiB << 20
 		require.Equal(t, step.warns, p.DiskWarning(t.Context()) != nil, step)
 		require.Regexp(t, step.problems, fmt.Sprint(p.Health(t.Context(), nil)), step)
+		free, _ := p.FreeBytes(t.Context())
+		require.Equal(t, max(0, step.freeMiB-1024), free>>20)
 	}
 }
 
