@@ -95,6 +95,22 @@ echo all checks passed
 systemctl start infra-apiserver
 check
 healthy
+# A process in the guests' common cgroup stands in for other guests, so the guest runs short below its own limit.
+guests=/sys/fs/cgroup/infra-container
+service=$(systemctl show --property=MainPID infra-apiserver)
+mkdir $guests/others /run/others
+mount -t tmpfs -o size=3G others /run/others
+others=$(( $(cat $guests/memory.max) - $(awk '$1 == "anon" {print $2}' $guests/memory.stat) - (400 << 20) ))
+sh -c "echo 0 >$guests/others/cgroup.procs; exec fallocate -l $others /run/others/memory"
+if guest 'systemd-run --wait -p OOMScoreAdjust=1000 tail /dev/zero'; then exit 1; fi
+umount /run/others
+for i in $(seq 20); do kubectl-infra status 2>&1 | grep HostOutOfMemory && break; [ $i -lt 20 ]; sleep 3; done
+[ "$(systemctl show --property=MainPID infra-apiserver)" = "$service" ]
+check
+systemctl disable infra-apiserver
+infra-apiserver standalone setup | grep 'does not start at a boot'
+infra-apiserver standalone setup --start
+systemctl is-enabled infra-apiserver
 echo all checks passed
 `
 )

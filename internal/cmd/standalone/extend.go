@@ -93,6 +93,9 @@ func (s *setup) finishExtension(cmd *cobra.Command, old, saved *Config, account 
 	}
 	if old.Request == nil {
 		s.printRecovery(cmd.Context(), saved)
+	} else if neverStarted { // The first run may have ended before it gave this advice.
+		fmt.Fprintln(s.out, "If this machine replaces a lost one, start the service, and run:\n  kubectl-infra recover\n"+
+			"Otherwise, make sure that your password manager has the output of this command:\n  kubectl-infra recovery-key export")
 	}
 	err := s.offerRestart(cmd, saved)
 	fmt.Fprint(s.out, kubeconfig)

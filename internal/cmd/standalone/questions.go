@@ -101,6 +101,13 @@ func (s *setup) offerFirstStart(cmd *cobra.Command) error {
 
 // offerRestart starts the service of an existing installation, or restarts it if it has not applied the configuration.
 func (s *setup) offerRestart(cmd *cobra.Command, c *Config) error {
+	if c.isRunning() && s.systemctl(cmd.Context(), "is-active") == nil && s.systemctl(cmd.Context(), "is-enabled") != nil {
+		if !s.start {
+			s.line("Service", "Warning: it does not start at a boot. To enable it, run: %s", s.command("setup --start"))
+		} else if err := s.systemctl(cmd.Context(), "enable"); err != nil {
+			return err
+		}
+	}
 	applied, _ := os.ReadFile(c.path(appliedFile)) // Without the file, the service requires a restart.
 	switch {
 	case s.restarted:

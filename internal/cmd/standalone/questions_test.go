@@ -67,5 +67,6 @@ func TestSetupKeepsEarlierAnswersAndCanBeRepeated(t *testing.T) {
 		require.Contains(t, out, "Start the service now, and at every boot?")
 		require.Equal(t, saved, m.read(m.config))
 		require.FileExists(t, kubeconfig)
+		require.Contains(t, out, "recovery-key export")
 	}
 }

@@ -98,7 +98,9 @@ func restoreFile(path string, size int64) {
 	if exists(path) {
 		return
 	}
-	if err := allocateFile(path, os.O_CREATE, size); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	if err := allocateFile(path, os.O_CREATE, size); err == nil {
+		_ = os.Truncate(path, size) // The length only shows the owner where the space is.
+	} else if !errors.Is(err, errors.ErrUnsupported) {
 		_ = os.Remove(path) // the next call tries again
 	}
 }
