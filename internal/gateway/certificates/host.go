@@ -54,12 +54,14 @@ type attemptKey struct{}
 
 // maintain obtains a host's first certificate, and then checks that certmagic renews it.
 func (m *Manager) maintain(ctx context.Context, h *host) {
+	// The resolver can remember a missing record for half an hour, so its answer only postpones the first attempt.
+	trustResolverUntil := time.Now().Add((maxBackoff - visitedBackoff) * m.config.Tick)
 	for failed := 0; ctx.Err() == nil; {
 		ticks := 1
 		switch cached := m.cache.AllMatchingCertificates(h.name); {
 		case len(cached) > 0:
 			m.report(ctx, h, h.checkRenewal(cached[0].Leaf, time.Now()))
-		case m.lacksRecord(ctx, h.name):
+		case failed == 0 && len(h.visited) == 0 && time.Now().Before(trustResolverUntil) && m.lacksRecord(ctx, h.name):
 			m.report(ctx, h, &v1alpha1.CertificateFailure{Host: h.name, Reason: v1alpha1.ReasonDNSRecordMissing, Message: "the name has no DNS record"})
 		default:
 			err := m.obtain(ctx, h.name, failed)
