@@ -57,9 +57,10 @@ var differences = []struct {
 	{"A cookie loses its `Domain` attribute, so it applies only to the route's name.", func(e *exchange) {
 		erase(e.Response.Header, "Set-Cookie", `(?i); ?domain=[^;]*`)
 	}},
-	{"`X-Forwarded-For` also lists the proxy. `Forwarded`, `X-Real-IP` and forwarding headers with underscores are removed, because a visitor can forge them.", func(e *exchange) {
+	{"`X-Forwarded-For` also lists the proxy, and `X-Real-IP` is the visitor's address. `Forwarded` and forwarding headers with underscores are removed, because a visitor can forge them.", func(e *exchange) {
 		e.Request.Header["X-Forwarded-For"][0] += ", 127.0.0.1"
-		for _, name := range []string{"Forwarded", "X-Real-IP", "X_Forwarded_For"} {
+		e.Request.Header.Set("X-Real-IP", "127.0.0.1")
+		for _, name := range []string{"Forwarded", "X_Forwarded_For"} {
 			e.Request.Header.Del(name)
 		}
 	}},

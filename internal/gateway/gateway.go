@@ -192,6 +192,9 @@ type stream struct {
 	cancel context.CancelCauseFunc
 	// drainBy is set while another guest takes over from the stream's guest.
 	drainBy time.Time
+	// pass is a guest to which the next attempt goes despite an outage. Otherwise, a visitor who repeats a dropped
+	// request could send the others from one outage into the next.
+	pass guestKey
 }
 
 // mayFinish reports whether a stream may stay with its guest, given the contract that serves now, which can be nil.
@@ -220,7 +223,10 @@ func (g *Gateway) open(ctx context.Context, s *stream) (*outage, *proxy.Error) {
 		return nil, errNotReady
 	}
 	s.route, s.drainBy = route, time.Time{}
-	down := g.outageOf(ctx, s.service(), contract)
+	var down *outage
+	if contract == nil || keyOf(contract) != s.pass {
+		down = g.outageOf(ctx, s.service(), contract)
+	}
 	switch {
 	case down != nil:
 		s.guest = g.lobby

@@ -98,8 +98,8 @@ func TestCrossOriginWritesAreRefusedOnlyIfPrivate(t *testing.T) {
 
 func TestForwardingHeaders(t *testing.T) {
 	for trusted, want := range map[string]http.Header{
-		"10.0.0.0/8": {"X-Forwarded-For": {"127.0.0.1"}, "X-Forwarded-Host": {host}, "X-Forwarded-Proto": {"http"}},
-		"127.0.0.1":  {"X-Forwarded-For": {"192.0.2.1, 127.0.0.1"}, "X-Forwarded-Host": {"h"}, "X-Forwarded-Proto": {"https"}, "X-Forwarded-Port": {"443"}},
+		"10.0.0.0/8": {"X-Forwarded-For": {"127.0.0.1"}, "X-Forwarded-Host": {host}, "X-Forwarded-Proto": {"http"}, "X-Real-Ip": {"127.0.0.1"}},
+		"127.0.0.1":  {"X-Forwarded-For": {"192.0.2.1, 127.0.0.1"}, "X-Forwarded-Host": {"h"}, "X-Forwarded-Proto": {"https"}, "X-Forwarded-Port": {"443"}, "X-Real-Ip": {"192.0.2.1"}},
 	} {
 		t.Run(trusted, func(t *testing.T) {
 			w := start(t, trusted)
@@ -107,6 +107,14 @@ func TestForwardingHeaders(t *testing.T) {
 				"X_Forwarded_For: 192.0.2.2", "X-Real-IP: 192.0.2.3", "Forwarded: for=192.0.2.4")
 			require.Equal(t, want, w.seen.Load().Header)
 		})
+	}
+}
+
+func TestRealIPIgnoresWhatAVisitorClaims(t *testing.T) {
+	w := start(t, "127.0.0.1", "10.0.0.0/8")
+	for chain, want := range map[string]string{"192.0.2.9, 2001:db8::1, 10.0.0.1": "2001:db8::1", "10.0.0.2": "10.0.0.2", "192.0.2.9, unknown": ""} {
+		w.get(200, root, header, "X-Forwarded-For: "+chain, "X-Real-IP: 192.0.2.9")
+		require.Equal(t, want, w.seen.Load().Header.Get("X-Real-IP"), chain)
 	}
 }
 

@@ -49,6 +49,8 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 		}
 	case r.URL.Path == v1alpha1.RouteLoginPath:
 		refusal = g.logIn(w, r)
+	case r.TLS != nil && g.public.Certificates.ServeChallenge(w, r): // A proxy in front can redirect a challenge to HTTPS.
+		w.status = http.StatusOK
 	case slices.ContainsFunc(reserved, func(prefix string) bool { return strings.HasPrefix(dir, prefix) }):
 		refusal = errNotFound
 	default:
@@ -62,7 +64,7 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 // forward sends a request to its guest, or returns the reason for refusing it. It holds the request during an outage.
 func (g *Gateway) forward(w http.ResponseWriter, r *http.Request, s *stream) *proxy.Error {
 	defer g.release(s)
-	d := &delivery{gateway: g, ctx: r.Context(), stream: s, deadline: time.Now().Add(g.holdTimeout)}
+	d := &delivery{gateway: g, ctx: r.Context(), stream: s, deadline: time.Now().Add(g.holdTimeout), harmless: proxy.Harmless(r)}
 	for {
 		down, refusal := g.open(r.Context(), s)
 		switch {
@@ -87,7 +89,7 @@ func (g *Gateway) send(w http.ResponseWriter, r *http.Request, d *delivery) *pro
 		return refusal
 	}
 	defer done()
-	if d.repeat = g.isDown(s.service()); d.repeat { // The outage began while the request was queued.
+	if d.repeat = s.pass != s.guest.key && g.isDown(s.service()); d.repeat { // The outage began while the request was queued.
 		return nil
 	}
 	// Any other password belongs to the service. The zero time makes an expired link match too.
@@ -96,7 +98,7 @@ func (g *Gateway) send(w http.ResponseWriter, r *http.Request, d *delivery) *pro
 	}
 	s.site.proxy.ServeRoute(w, r, proxy.Route{
 		Port: int(s.route.Port), Private: s.route.Access != v1alpha1.RoutePublic, AsLocalhost: s.route.AsLocalhost,
-		SettleTime: g.settleTime, Observer: d,
+		SettleTime: g.settleTime, Cautious: d.sent > 0 || d.trialOf != nil, Observer: d,
 	})
 	return nil
 }

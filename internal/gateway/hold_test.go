@@ -1,12 +1,14 @@
 package gateway
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -27,6 +29,10 @@ type restartable struct {
 	down atomic.Bool
 	// refuses makes the proxy close each new connection at once.
 	refuses atomic.Bool
+	// picky makes the service drop each request outside /open/.
+	picky atomic.Bool
+	// terse makes the service drop an invalid request.
+	terse atomic.Bool
 	// arrived counts the requests by method and path, also while the service is down.
 	arrived sync.Map
 }
@@ -38,18 +44,45 @@ func (s *restartable) count(request string) *atomic.Int32 {
 
 func (s *restartable) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.count(r.Method + " " + r.URL.Path).Add(1)
-	if s.down.Load() || r.URL.Path == "/crash" {
+	if s.down.Load() || strings.HasPrefix(r.URL.Path, "/crash") || s.picky.Load() && !strings.HasPrefix(r.URL.Path, "/open/") {
 		panic(http.ErrAbortHandler)
 	}
 	body, _ := io.ReadAll(r.Body)
+	if strings.HasPrefix(r.URL.Path, "/hang") {
+		<-r.Context().Done()
+	}
+	w.Header().Set("Peer", r.RemoteAddr)
 	_, _ = w.Write(body)
+}
+
+// proxied is a listener whose connections pass no answer while the service is down, not even those of net/http itself.
+type proxied struct {
+	net.Listener
+	service *restartable
+}
+
+func (l proxied) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return proxiedConn{conn, l.service}, err
+}
+
+type proxiedConn struct {
+	net.Conn
+	service *restartable
+}
+
+func (c proxiedConn) Write(p []byte) (int, error) {
+	if c.service.down.Load() || c.service.terse.Load() && bytes.HasPrefix(p, []byte("HTTP/1.1 400")) {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(p)
 }
 
 // listen serves at the same address again.
 func (s *restartable) listen(t *testing.T, address string) {
 	listener, err := net.Listen("tcp", address)
 	require.NoError(t, err)
-	s.Server = &httptest.Server{Listener: listener, Config: &http.Server{Handler: s}}
+	s.Server = &httptest.Server{Listener: proxied{listener, s}, Config: &http.Server{Handler: s}}
 	s.Config.ConnState = func(conn net.Conn, state http.ConnState) {
 		if state == http.StateNew && s.refuses.Load() {
 			_ = conn.Close()
@@ -61,7 +94,11 @@ func (s *restartable) listen(t *testing.T, address string) {
 
 // startRestartable returns a world whose route leads to a service that has answered.
 func startRestartable(t *testing.T, configure func(*Gateway)) (*world, *restartable) {
-	w, s := startWith(t, configure), &restartable{}
+	return withRestartable(startWith(t, configure))
+}
+
+func withRestartable(w *world) (*world, *restartable) {
+	t, s := w.T, &restartable{}
 	address, err := testport.Free()
 	require.NoError(t, err)
 	s.listen(t, address)
@@ -138,8 +175,8 @@ func TestARequestThatFindsTheOutageIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
 	w.echoed(write)
 
 	// Each of these requests finds an idle connection, on which net/http would repeat some of them.
-	for _, method := range []string{"POST", "PUT", "DELETE"} {
-		w.get(http.StatusOK, "GET "+host+"/", header)
+	for _, method := range []string{"POST", "PUT", "DELETE", "OPTIONS"} {
+		w.get(http.StatusOK, method+" "+host+"/", header)
 		w.get(http.StatusBadGateway, method+" "+host+"/crash", header, "Idempotency-Key: 1")
 		require.EqualValues(t, 1, s.count(method+" /crash").Load(), method)
 	}
@@ -171,7 +208,7 @@ func TestRequestsWaitForAMove(t *testing.T) {
 	// The new guest accepts connections before its service is up.
 	s.down.Store(true)
 	w.editGuest("next", func(c *v1alpha1.ComputeContract) { c.Spec.DataRole = v1alpha1.DataActive })
-	w.eventually(func(c *assert.CollectT) { assert.Greater(c, s.count("HEAD /").Load(), int32(1)) })
+	w.eventually(func(c *assert.CollectT) { assert.Greater(c, s.count("HEAD /.infra/probe").Load(), int32(1)) })
 	require.Zero(t, s.count("POST /write").Load())
 	s.down.Store(false)
 	w.echoed(write)
@@ -246,4 +283,40 @@ func (w *world) closeIdleConnections() {
 	for _, guest := range w.gateway.guests {
 		guest.site(host).proxy.Close()
 	}
+}
+
+func TestADroppedPathHoldsNoOtherRequest(t *testing.T) {
+	w, s := startRestartable(t, func(g *Gateway) { g.holdTimeout = time.Hour })
+	s.picky.Store(true)
+	w.get(http.StatusBadGateway, "POST "+host+"/", header)
+	w.echoed(w.post("/open/write"))
+
+	s.terse.Store(true) // No probe gets an answer any more.
+	w.get(http.StatusBadGateway, "POST "+host+"/", header)
+	write := w.post("/open/write")
+	w.get(http.StatusOK, "GET "+host+"/open/page", header)
+	w.echoed(write)
+}
+
+func TestADroppedRequestArrivesAtMostTwice(t *testing.T) {
+	w, s := startRestartable(t, patient)
+	var burst []net.Conn // It leaves idle connections.
+	for range 30 {
+		burst = append(burst, w.send("GET "+host+"/", header))
+	}
+	for _, conn := range burst {
+		w.read(conn)
+	}
+	w.get(http.StatusBadGateway, "GET "+host+"/crash", header)
+	require.EqualValues(t, 2, s.count("GET /crash").Load())
+}
+
+func TestAWriteAvoidsAConnectionThatItsServiceMayClose(t *testing.T) {
+	w, _ := startRestartable(t, patient)
+	peer := func(method string) string {
+		return w.get(http.StatusOK, method+" "+host+"/", header).header.Get("Peer")
+	}
+	earlier := []string{peer("GET"), peer("POST")}
+	time.Sleep(time.Second)
+	require.NotContains(t, earlier, peer("POST"))
 }

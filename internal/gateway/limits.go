@@ -28,7 +28,7 @@ func (l *Limits) AddFlags(fs *pflag.FlagSet) {
 	fs.IntVar(&l.RouteConcurrency, "gateway-route-concurrency", l.RouteConcurrency,
 		"Number of new requests that the gateway forwards to one route at a time. Further requests wait in a queue.")
 	fs.IntVar(&l.BufferMiB, "gateway-buffer-mib", l.BufferMiB,
-		"Memory in MiB for responses that wait for a slow visitor. Each counts as 2 MiB. Beyond it, the gateway resets the one that has waited longest.")
+		"Memory in MiB for transfers that are blocked. Each counts as up to 2 MiB. Beyond it, the gateway resets the one that has waited longest.")
 	fs.DurationVar(&l.StallTimeout, "gateway-stall-timeout", l.StallTimeout,
 		"Time after which the gateway ends a transfer whose visitor has stopped sending or reading.")
 }

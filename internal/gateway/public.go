@@ -21,7 +21,7 @@ type Public struct {
 type Certificates interface {
 	// SetHosts replaces the hosts. When it returns, their stored certificates are in use.
 	SetHosts(hosts []string)
-	// TLSConfig returns a configuration that does not offer HTTP/2.
+	// TLSConfig returns the configuration of the HTTPS listener.
 	TLSConfig() *tls.Config
 	// ServeChallenge answers a request of the certificate authority. For any other request, it returns false.
 	ServeChallenge(http.ResponseWriter, *http.Request) bool

@@ -47,6 +47,9 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		echoOnce(w, r)
 		return
 	}
+	if serveGallery(w, r) {
+		return
+	}
 	size, _ := strconv.Atoi(r.URL.Path[1:]) // the client checks the length
 	w.Header().Set("Content-Length", strconv.Itoa(size))
 	w.Header().Set("Peer", r.RemoteAddr)
@@ -141,7 +144,12 @@ func BenchmarkNames(b *testing.B) {
 		"≤ 1.3", "parsing and writing HTTP twice more")
 	row("Download time", "`ssh -L`", measure.Turns(b, 1, 7, gateway.side(downloadBytes), forwarded.side(downloadBytes)),
 		"≤ 1.25", "encryption and copying")
-	direct, behindCaddy := e.secureEntrances(b)
+	secure := e.startSecureGateway(b)
+	row("Page with 200 images in Chromium", "Caddy alone", measure.Turns(b, 2, 21,
+		gallery(b, secure.Port, v1alpha1.RouteLoginPath+"?token="+routeToken), gallery(b, testcaddy.Start(b, server.Listener.Addr().String()).Port, "/")),
+		"≤ 1.1", "the browser, and SSH to the guest")
+	named = append(named, web.slowVisitors(b, secure, 1), web.slowVisitors(b, secure, 2))
+	direct, behindCaddy := secureEntrances(b, secure)
 	row("Small request over HTTPS", "Caddy and the gateway", measure.Turns(b, 50, smallRequests, direct(smallBytes), behindCaddy(smallBytes)), "≤ 1", "TLS and SSH")
 	row("Download over HTTPS", "Caddy and the gateway", measure.Turns(b, 1, 7, direct(downloadBytes), behindCaddy(downloadBytes)), "≤ 1", "encryption and copying")
 	alone = measure.Turns(b, 50, smallRequests, gateway.side(smallBytes))
@@ -154,14 +162,19 @@ func BenchmarkNames(b *testing.B) {
 		"≤ 2", "a certificate from the API, the SSH handshake, and one request")
 }
 
-// secureEntrances starts a gateway with its own certificates, and Caddy in front of the same gateway. Both use HTTP/1.1,
-// with which Caddy is faster for a single stream.
-func (e *env) secureEntrances(b *testing.B) (direct, behindCaddy func(size int) measure.Side) {
+// startSecureGateway starts a gateway with its own certificates in the benchmark's process.
+func (e *env) startSecureGateway(b *testing.B) *testhttps.Gateway {
 	b.Helper()
 	server, err := clientcmd.BuildConfigFromFlags("", e.kubeconfig())
 	require.NoError(b, err)
 	g := testhttps.Start(b, server)
 	g.Await(b, routedHost)
+	return g
+}
+
+// secureEntrances leads to a gateway directly, and through Caddy. Both use HTTP/1.1, with which Caddy is faster for a single stream.
+func secureEntrances(b *testing.B, g *testhttps.Gateway) (direct, behindCaddy func(size int) measure.Side) {
+	b.Helper()
 	through := func(front *testcaddy.Caddy) func(int) measure.Side {
 		transport := front.Transport(b, false)
 		return func(size int) measure.Side {
@@ -180,10 +193,14 @@ func (s *site) stall(b *testing.B, gateway entrance) (stop func()) {
 		require.NoError(b, err)
 		require.Equal(b, http.StatusOK, response.StatusCode)
 	}
+	s.awaitStall()
+	return stop
+}
+
+func (s *site) awaitStall() {
 	for last := int64(-1); last != s.written.Load(); time.Sleep(300 * time.Millisecond) {
 		last = s.written.Load()
 	}
-	return stop
 }
 
 // takeOver replaces the guest. The time runs from the watch event that names the new guest until
@@ -246,6 +263,6 @@ func (e *env) logIn(ctx context.Context, _ int) (time.Duration, error) {
 func namesSection() *measure.Section {
 	return &measure.Section{
 		Title: measure.Names, Rows: named,
-		Intro: fmt.Sprintf("Measured on %s:\nthe gateway of `infra-apiserver dev --guests=local` on loopback. Only the page and the rows for HTTPS use TLS.", machine),
+		Intro: fmt.Sprintf("Measured on %s:\nthe gateway of `infra-apiserver dev --guests=local` on loopback. Only the pages, the slow visitors and the rows for HTTPS use TLS.", machine),
 	}
 }

@@ -124,3 +124,29 @@ func testServiceWorker(e env) {
 	})
 	require.Equal(e, "kept", testbrowser.Eval[string](page, "localStorage.note"))
 }
+
+// Over HTTP/1.1, six event streams take all of a browser's connections. The service drops each path that it does not know.
+func testEventStreams(e env) {
+	e.inGuest(`printf %s 'let streams = 0
+		require("http").createServer((request, response) => {
+			if (request.url === "/events") response.setHeader("Content-Type", "text/event-stream").write("data: stream " + ++streams + ".\n\n")
+			else if (request.url === "/write") request.pipe(response)
+			else if (request.url.split("?")[0] !== "/") request.destroy()
+			else response.setHeader("Content-Type", "text/html").end("<body><script>new EventSource(\"/events\").onmessage = e => document.body.append(e.data)</script>")
+		}).listen(process.argv[2], "127.0.0.1")' >server.js`)
+	e.serve("node server.js " + e.port)
+	link := e.expose()
+	first := e.browse(link)
+	first.See("stream 1.")
+	testbrowser.Eval[bool](first, `window.dropped = 0; (async () => { for (;;) dropped += (await fetch('/drop')).status === 502 })(); true`)
+	for i := 2; i <= 10; i++ {
+		address := fmt.Sprintf("https://%s/?tab=%d", link.Host, i)
+		testbrowser.Eval[bool](first, fmt.Sprintf("document.body.innerHTML = '<a target=_blank href=%q>Next</a>'; true", address))
+		first.Activate()
+		first.Click("Next")
+		tab := first.Tab(address)
+		tab.See(fmt.Sprintf("stream %d.", i))
+		require.Equal(e, "saved", testbrowser.Eval[string](tab, `fetch('/write', {method: 'POST', body: 'saved'}).then(r => r.text())`))
+	}
+	first.Wait("dropped > 1")
+}

@@ -42,6 +42,7 @@ func TestApplications(t *testing.T) {
 	direct := testhttps.Start(t, e.dev.Config)
 	for name, test := range map[string]func(env){
 		"code-server": testCodeServer, "jupyterlab": testJupyterLab, "vite": testVite, "git": testGit, "service-worker": testServiceWorker,
+		"event-streams": testEventStreams,
 	} {
 		for way, front := range map[string]front{"caddy": {port: caddy.Port, caFile: caddy.CAFile}, "direct": {direct.Port, direct.CAFile, direct}} {
 			t.Run(name+"/"+way, func(t *testing.T) {
@@ -140,9 +141,8 @@ func (e env) expose(flags ...string) *url.URL {
 
 // browse opens a link in a browser that resolves the application's name to the loopback address.
 func (e env) browse(link *url.URL) *testbrowser.Page {
-	addRule := fmt.Sprintf(`exec "$0" "${@/#--host-resolver-rules=/--host-resolver-rules=MAP %s 127.0.0.1, }"`, e.host)
-	// With any entry in Hosts, the browser accepts any certificate.
-	page := testbrowser.Start(e.T, testbrowser.Options{Prefix: []string{"bash", "-c", addRule}, Hosts: []string{"localhost"}, ThirdParty: true})
+	page := testbrowser.Start(e.T, testbrowser.Options{Local: e.host, ThirdParty: true})
 	page.Open(link.String())
+	require.Equal(e, "h2", testbrowser.Eval[string](page, "performance.getEntriesByType('navigation')[0].nextHopProtocol"))
 	return page
 }

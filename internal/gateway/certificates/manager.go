@@ -156,7 +156,7 @@ func (m *Manager) all() []*host {
 // TLSConfig returns a configuration that refuses the handshake for any other name than a host.
 func (m *Manager) TLSConfig() *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1", acmez.ACMETLS1Protocol},
+		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1", acmez.ACMETLS1Protocol},
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			h := m.find(strings.ToLower(hello.ServerName))
 			if h == nil {

@@ -93,7 +93,7 @@ func (w *world) visit(name string) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	assert.Equal(w, "http/1.1", conn.ConnectionState().NegotiatedProtocol)
+	assert.Equal(w, "h2", conn.ConnectionState().NegotiatedProtocol)
 	return conn.ConnectionState().PeerCertificates[0], conn.Close()
 }
 
@@ -149,10 +149,16 @@ func TestEachCauseIsNamedAndEnds(t *testing.T) {
 	w := start(t, 0, "127.0.0.1")
 	w.noRecord.Store(true)
 	w.impostor.Store(true)
+	slow := w.config
+	slow.Tick = time.Hour
+	w.manager.Swap(New(t.Context(), slow)).Close()
 	w.manager.Load().SetHosts([]string{name})
 	w.awaitFailure(v1alpha1.ReasonDNSRecordMissing)
 	require.Zero(t, w.orders.Load())
-	w.noRecord.Store(false)
+
+	// The resolver keeps its answer, but the authority sees the record.
+	w.manager.Swap(New(t.Context(), w.config)).Close()
+	w.manager.Load().SetHosts([]string{name})
 	w.awaitFailure(v1alpha1.ReasonWrongServer)
 	w.refuse.Store(new("rateLimited"))
 	require.NotContains(t, w.awaitFailure(v1alpha1.ReasonAuthorityLimit).Message, "\n")

@@ -41,7 +41,7 @@ func (e *Error) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if e.Status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", "5")
 	}
-	if r.ContentLength != 0 {
+	if r.ContentLength != 0 && r.ProtoMajor == 1 {
 		h.Set("Connection", "close") // Otherwise net/http waits for the body, and the request keeps its stream.
 	}
 	w.WriteHeader(e.Status)

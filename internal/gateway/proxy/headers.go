@@ -43,7 +43,11 @@ func ParseTrusted(values []string) (Trusted, error) {
 // sent reports whether a trusted proxy sent the request. A TLS listener faces the internet, so it trusts no peer.
 func (t Trusted) sent(r *http.Request) bool {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
-	return err == nil && r.TLS == nil && slices.ContainsFunc(t, func(p netip.Prefix) bool { return p.Contains(peer.Addr().Unmap().WithZone("")) })
+	return err == nil && r.TLS == nil && t.contains(peer.Addr())
+}
+
+func (t Trusted) contains(address netip.Addr) bool {
+	return slices.ContainsFunc(t, func(p netip.Prefix) bool { return p.Contains(address.Unmap().WithZone("")) })
 }
 
 // HTTPS reports whether the server or a trusted proxy received the request over HTTPS.
@@ -76,6 +80,20 @@ func (t Trusted) setForwarded(pr *httputil.ProxyRequest) {
 	for name, values := range pr.In.Header {
 		if strings.HasPrefix(name, "X-Forwarded-") && name != "X-Forwarded-For" && !strings.Contains(name, "_") {
 			pr.Out.Header[name] = values
+		}
+	}
+}
+
+// setRealIP names the visitor, who precedes the trusted proxies in X-Forwarded-For. The visitor can forge earlier entries.
+func (t Trusted) setRealIP(h http.Header) {
+	for i, entry := range slices.Backward(strings.Split(h.Get("X-Forwarded-For"), ",")) {
+		address, err := netip.ParseAddr(strings.TrimSpace(entry))
+		if err != nil {
+			return
+		}
+		if i == 0 || !t.contains(address) {
+			h.Set("X-Real-IP", address.WithZone("").String())
+			return
 		}
 	}
 }

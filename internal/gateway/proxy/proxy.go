@@ -37,18 +37,21 @@ type Proxy struct {
 	// StallTimeout is the time for which a visitor may pause an upload. Set it before the first request.
 	StallTimeout time.Duration
 
-	trusted   Trusted
-	transport transport
+	trusted Trusted
+	pools   pools
 }
 
 // New returns a Proxy that calls dial to connect to a port of the guest. If dial's error wraps an
 // [*Error], the visitor gets that response. Otherwise the visitor gets ErrBadGateway.
 func New(dial func(ctx context.Context, port int) (net.Conn, error), trusted Trusted) *Proxy {
-	return &Proxy{StallTimeout: DefaultStallTimeout, trusted: trusted, transport: newTransport(dial)}
+	return &Proxy{StallTimeout: DefaultStallTimeout, trusted: trusted, pools: newPools(dial)}
 }
 
 // Close closes the idle connections to the guest's ports.
-func (p *Proxy) Close() { p.transport.CloseIdleConnections() }
+func (p *Proxy) Close() {
+	p.pools.lasting.CloseIdleConnections()
+	p.pools.brief.CloseIdleConnections()
+}
 
 // Serve forwards a request to a port. Canceling the request's context closes the stream, even if the
 // visitor has stopped reading. If the context's cause is an [*Error] and the guest has not answered
@@ -65,10 +68,6 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
-	harmless := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.ContentLength == 0
-	if !harmless {
-		ctx = context.WithValue(ctx, settleTimeKey{}, route.SettleTime)
-	}
 	r = r.WithContext(ctx)
 	controller := http.NewResponseController(w)
 	body, repeats := &upload{timeout: p.StallTimeout, cancel: cancel}, false
@@ -91,20 +90,22 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 	defer func() {
 		if !stop() {
 			<-interrupted
-			panic(http.ErrAbortHandler) // the connection cannot be reused
+			if r.ProtoMajor == 1 {
+				panic(http.ErrAbortHandler) // the connection cannot be reused
+			}
 		}
 	}()
 	w.Header()["Content-Type"] = nil // net/http must not guess a type
 	(&httputil.ReverseProxy{
-		Transport: p.transport, FlushInterval: flushInterval, BufferPool: buffers{}, ErrorLog: discard,
+		Transport: transport{p.pools, route}, FlushInterval: flushInterval, BufferPool: buffers{}, ErrorLog: discard,
 		Rewrite: func(pr *httputil.ProxyRequest) {
 			pr.Out.URL.Scheme, pr.Out.URL.Host = "http", net.JoinHostPort("guest", strconv.Itoa(route.Port))
 			pr.Out.URL.RawQuery = pr.In.URL.RawQuery // ReverseProxy drops parameters that it cannot parse
 			pr.Out.URL.RawPath = invalidInPath.ReplaceAllStringFunc(pr.In.URL.RawPath, url.PathEscape)
 			pr.Out.Trailer = pr.In.Trailer // the values arrive after ReverseProxy has copied the map
 			removeCredentials(pr.Out.Header)
-			forbidReplay(pr.Out.Header)
 			p.trusted.setForwarded(pr)
+			p.trusted.setRealIP(pr.Out.Header)
 			if route.AsLocalhost {
 				route.presentAsLocalhost(pr, p.trusted.origin(r))
 			}
@@ -120,7 +121,9 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 			if route.AsLocalhost {
 				replaceOrigin(response.Header, "Location", "http://"+route.localhost(), p.trusted.origin(r))
 			}
-			if body.unfinished.Load() {
+			if s, isStream := ctx.Value(streamKey{}).(*stream); isStream {
+				s.expect(response)
+			} else if body.unfinished.Load() {
 				response.Header.Set("Connection", "close") // the rest of the body must never be read as a request
 			}
 			return nil
@@ -129,7 +132,7 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 			page := ErrBadGateway
 			explained := errors.As(errors.Join(context.Cause(ctx), err), &page)
 			if silence, ok := errors.AsType[*unansweredError](err); ok && !explained && ctx.Err() == nil && route.Observer != nil {
-				repeats = route.Observer.Unanswered(harmless || !silence.sent, silence.sent)
+				repeats = route.Observer.Unanswered(silence.sent)
 			}
 			if !repeats {
 				page.ServeHTTP(w, r)

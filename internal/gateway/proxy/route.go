@@ -16,7 +16,10 @@ type Route struct {
 	Private bool
 	// AsLocalhost presents the request as a port forward to localhost would.
 	AsLocalhost bool
-	// SettleTime is how long a new connection must stay open before it gets a request with side effects.
+	// Cautious sends the request on a new connection, or on one that has been idle only briefly. That always applies to a
+	// request with side effects.
+	Cautious bool
+	// SettleTime is how long a new connection must stay open before it gets such a request.
 	SettleTime time.Duration
 	// Observer, if set, learns whether the service answers.
 	Observer Observer
@@ -26,9 +29,14 @@ type Route struct {
 type Observer interface {
 	// Answered is called when the headers of a response have arrived.
 	Answered()
-	// Unanswered is called if no byte of a response has arrived. The request is repeatable if it was never
-	// sent, or has no side effects. To repeat it, return true. The proxy then writes no error page.
-	Unanswered(repeatable, sent bool) bool
+	// Unanswered is called if no byte of a response has arrived. If sent is true, the service may have received
+	// the request once. To repeat it, return true. The proxy then writes no error page.
+	Unanswered(sent bool) bool
+}
+
+// Harmless reports whether a request has no side effects, and can be sent again.
+func Harmless(r *http.Request) bool {
+	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.ContentLength == 0
 }
 
 func (r Route) localhost() string { return "localhost:" + strconv.Itoa(r.Port) }

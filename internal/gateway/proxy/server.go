@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,8 +20,6 @@ const (
 	// DefaultStallTimeout is long, because a slow but steady reader can block a write for minutes.
 	DefaultStallTimeout = 5 * time.Minute
 
-	// blockedAfter is the time after which a write counts as blocked.
-	blockedAfter = 25 * time.Millisecond
 	// defaultMaxWaiting is the default of Server.MaxWaiting.
 	defaultMaxWaiting = 4096
 )
@@ -28,17 +27,18 @@ const (
 // Server is an HTTP server that bounds the memory that slow visitors hold. Set its fields before you call Serve.
 type Server struct {
 	*http.Server
-	// BufferMiB is the budget to which each blocked write charges WindowMiB. Beyond the budget, the
-	// server resets the connection that has been blocked longest.
+	// BufferMiB is the budget to which each blocked transfer charges up to WindowMiB. Beyond the budget, the
+	// server resets the transfer that has been blocked longest.
 	BufferMiB int
-	// StallTimeout is the time after which the server resets a blocked connection.
+	// StallTimeout is the time after which the server resets a blocked write.
 	StallTimeout time.Duration
 	// MaxWaiting limits the connections that are idle, or still send their handshake or their headers. Beyond the
-	// limit, the server closes the one that has waited longest.
+	// limit, the server closes the one that has waited longest. It separately limits the blocked transfers.
 	MaxWaiting int
 
 	mu      sync.Mutex
-	blocked list.List // of visitorConn, the longest blocked first
+	blocked list.List // of *charge, the longest blocked first
+	charged int64     // the sum of their bytes
 	waiting list.List // of visitorConn, the longest waiting first
 	entries map[net.Conn]*list.Element
 }
@@ -49,7 +49,14 @@ func NewServer(ctx context.Context, handler http.Handler) *Server {
 	s := &Server{BufferMiB: DefaultBufferMiB, StallTimeout: DefaultStallTimeout, MaxWaiting: defaultMaxWaiting, entries: map[net.Conn]*list.Element{}}
 	s.Server = &http.Server{
 		ConnState: s.track,
-		Handler:   handler, BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: discard,
+		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+			return context.WithValue(ctx, socketKey{}, socketOf(conn))
+		},
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes,
+			MaxReceiveBufferPerStream: uploadWindow, MaxReceiveBufferPerConnection: 3 * uploadWindow,
+		},
+		Handler: s.chargeStreams(handler), BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: discard,
 		// net/http allows 4 KiB more than MaxHeaderBytes.
 		MaxHeaderBytes: MaxHeaderBytes - 4<<10,
 		// This limits the TLS handshake, the headers, and the body of a refused request. The Proxy lifts it for an upload.
@@ -63,17 +70,14 @@ func NewServer(ctx context.Context, handler http.Handler) *Server {
 // Serve is like [http.Server.Serve].
 func (s *Server) Serve(l net.Listener) error { return s.Server.Serve(visitorListener{l, s}) }
 
-// ServeSecure is like Serve for HTTPS. The configuration must not offer HTTP/2, whose flow control would hide a slow
-// visitor from the budget.
+// ServeSecure is like Serve for HTTPS. It speaks HTTP/2 if the configuration offers it.
 func (s *Server) ServeSecure(l net.Listener, config *tls.Config) error {
 	return s.Server.Serve(tls.NewListener(visitorListener{l, s}, config))
 }
 
 // track enforces MaxWaiting.
 func (s *Server) track(conn net.Conn, state http.ConnState) {
-	if secure, ok := conn.(*tls.Conn); ok {
-		conn = secure.NetConn() // Closing a TLS connection can block.
-	}
+	conn = socketOf(conn) // Closing a TLS connection can block.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if entry := s.entries[conn]; entry != nil {
@@ -88,22 +92,14 @@ func (s *Server) track(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// charge charges a blocked write to the budget until the write is done.
-func (s *Server) charge(c visitorConn, done <-chan struct{}) {
-	s.mu.Lock()
-	entry := s.blocked.PushBack(c)
-	if s.blocked.Len()*WindowMiB > s.BufferMiB {
-		s.blocked.Remove(s.blocked.Front()).(visitorConn).reset()
+// socketKey is the context key for a request's visitorConn.
+type socketKey struct{}
+
+func socketOf(conn net.Conn) net.Conn {
+	if secure, ok := conn.(*tls.Conn); ok {
+		return secure.NetConn()
 	}
-	s.mu.Unlock()
-	select {
-	case <-done:
-	case <-time.After(s.StallTimeout):
-		c.reset()
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.blocked.Remove(entry)
+	return conn
 }
 
 type visitorListener struct {
@@ -116,27 +112,30 @@ func (l visitorListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return visitorConn{conn, l.server}, nil
+	return &visitorConn{Conn: conn, server: l.server}, nil
 }
 
 // visitorConn reports blocked writes. Unlike a ResponseWriter, it also sees those of a WebSocket.
 type visitorConn struct {
 	net.Conn
 	server *Server
+	// multiplexed is true for HTTP/2, whose streams have their own charges.
+	multiplexed atomic.Bool
 }
 
-func (c visitorConn) Write(p []byte) (int, error) {
-	done := make(chan struct{})
-	defer close(done)
-	timer := time.AfterFunc(blockedAfter, func() { c.server.charge(c, done) })
-	defer timer.Stop()
+func (c *visitorConn) Write(p []byte) (int, error) {
+	bytes := int64(windowBytes)
+	if c.multiplexed.Load() {
+		bytes = multiplexedBytes
+	}
+	defer c.server.watch(bytes, c.server.StallTimeout, func(<-chan struct{}) { c.reset() })()
 	return c.Conn.Write(p)
 }
 
-func (c visitorConn) CloseWrite() error { return closeWrite(c.Conn) }
+func (c *visitorConn) CloseWrite() error { return closeWrite(c.Conn) }
 
 // reset closes the connection, and discards what the kernel has buffered for it.
-func (c visitorConn) reset() {
+func (c *visitorConn) reset() {
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)
 	}

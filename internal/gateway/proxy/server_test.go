@@ -24,7 +24,7 @@ func TestLongestBlockedWriteIsReset(t *testing.T) {
 		for range 3 {
 			ours, theirs := net.Pipe()
 			visitors = append(visitors, theirs)
-			go visitorConn{ours, s}.Write([]byte{1}) //nolint:errcheck // the visitor's read has the result
+			go (&visitorConn{Conn: ours, server: s}).Write([]byte{1}) //nolint:errcheck // the visitor's read has the result
 			time.Sleep(time.Second)
 		}
 		for i, want := range []error{io.EOF, nil, nil} {

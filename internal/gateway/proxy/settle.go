@@ -1,23 +1,18 @@
 package proxy
 
 import (
-	"context"
 	"errors"
 	"net"
 	"time"
 )
-
-// settleTimeKey is the context key for Route.SettleTime, if it applies to the request.
-type settleTimeKey struct{}
 
 type firstByte struct {
 	data []byte
 	err  error
 }
 
-// settle returns an error if a new connection ends within the request's settle time. The request is then still unsent.
-func settle(ctx context.Context, conn net.Conn) (net.Conn, error) {
-	duration, _ := ctx.Value(settleTimeKey{}).(time.Duration)
+// settle returns an error if a new connection ends within the duration. The request is then still unsent.
+func settle(conn net.Conn, duration time.Duration) (net.Conn, error) {
 	if duration == 0 {
 		return &guestConn{Conn: conn}, nil
 	}

@@ -8,64 +8,111 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
-// poolSize limits the idle connections of a Proxy, and also its concurrent attempts to connect.
-const poolSize = 128
+const (
+	// poolSize limits the idle connections of each pool, and the concurrent attempts of a Proxy to connect.
+	poolSize = 128
+	// briefIdleTimeout is well below the idle timeout of any usual server, even with the round trip to a distant guest.
+	briefIdleTimeout = time.Second / 4
+)
 
-// requestDoneKey is the context key for a request's Done channel, from which net/http detaches a dial.
-type requestDoneKey struct{}
+var errReplay = errors.New("the request may have been delivered")
 
-// transport sends requests to a guest.
-type transport struct{ *http.Transport }
+// pools has the connections to a guest. If a service closes an idle connection while a request is on its way, that looks
+// like a crash. The requests that cannot be repeated therefore have a pool whose connections are idle only briefly.
+type pools struct{ lasting, brief *http.Transport }
 
-func newTransport(dial func(context.Context, int) (net.Conn, error)) transport {
-	dialing := make(chan struct{}, poolSize)
-	return transport{&http.Transport{
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			_, number, _ := net.SplitHostPort(address) // the Proxy builds the address
-			port, _ := strconv.Atoi(number)
-			ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
-			defer cancel()
-			select {
-			case dialing <- struct{}{}:
-				defer func() { <-dialing }()
-			case <-ctx.Value(requestDoneKey{}).(<-chan struct{}):
-				return nil, context.Canceled
-			case <-ctx.Done():
-				return nil, ctx.Err()
-			}
-			conn, err := dial(ctx, port)
-			if err != nil {
-				return nil, err
-			}
-			return settle(ctx, conn)
-		},
-		DisableCompression: true, MaxResponseHeaderBytes: MaxHeaderBytes, IdleConnTimeout: idleTimeout,
-		MaxIdleConns: poolSize, MaxIdleConnsPerHost: poolSize,
-	}}
+// attempt is one delivery of a request. The request's context contains it.
+type attempt struct {
+	// done belongs to the request's context, from which net/http detaches a dial.
+	done       <-chan struct{}
+	settleTime time.Duration
+	// conn is nil until the request has a connection.
+	conn *guestConn
 }
 
-// RoundTrip drops informational (1xx) responses. ReverseProxy would forward any number of them, and
-// would not filter their headers.
+type attemptKey struct{}
+
+func newPools(dial func(context.Context, int) (net.Conn, error)) pools {
+	dialing := make(chan struct{}, poolSize)
+	connect := func(ctx context.Context, _, address string) (net.Conn, error) {
+		a := ctx.Value(attemptKey{}).(*attempt)
+		_, number, _ := net.SplitHostPort(address) // the Proxy builds the address
+		port, _ := strconv.Atoi(number)
+		ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
+		defer cancel()
+		select {
+		case dialing <- struct{}{}:
+			defer func() { <-dialing }()
+		case <-a.done:
+			return nil, context.Canceled
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		conn, err := dial(ctx, port)
+		if err != nil {
+			return nil, err
+		}
+		return settle(conn, a.settleTime)
+	}
+	pool := func(idle time.Duration) *http.Transport {
+		return &http.Transport{
+			DialContext: connect, Proxy: forbidReplay, DisableCompression: true, MaxResponseHeaderBytes: MaxHeaderBytes,
+			IdleConnTimeout: idle, MaxIdleConns: poolSize, MaxIdleConnsPerHost: poolSize,
+		}
+	}
+	return pools{pool(idleTimeout), pool(briefIdleTimeout)}
+}
+
+// forbidReplay keeps net/http from repeating a request on each idle connection in turn. It has no option for that, but it
+// asks for a proxy before each of its attempts.
+func forbidReplay(r *http.Request) (*url.URL, error) {
+	if r.Context().Value(attemptKey{}).(*attempt).conn != nil {
+		return nil, errReplay
+	}
+	return nil, nil
+}
+
+// transport sends the request of a route to a guest.
+type transport struct {
+	pools
+	route Route
+}
+
+// RoundTrip delivers a request at most once. Without an Observer, it repeats a harmless request once.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !t.route.Cautious && Harmless(r) {
+		response, err := deliver(t.lasting, r, 0)
+		if silence, ok := errors.AsType[*unansweredError](err); !ok || !silence.sent || t.route.Observer != nil {
+			return response, err
+		}
+	}
+	return deliver(t.brief, r, t.route.SettleTime)
+}
+
+// deliver drops informational (1xx) responses. ReverseProxy would forward any number of them, and
+// would not filter their headers.
+func deliver(pool *http.Transport, r *http.Request, settleTime time.Duration) (*http.Response, error) {
 	if trace := httptrace.ContextClientTrace(r.Context()); trace != nil {
 		trace.Got1xxResponse = nil
 	}
-	var conn *guestConn
+	a := &attempt{done: r.Context().Done(), settleTime: settleTime}
 	ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
-		conn = info.Conn.(*guestConn)
-		conn.received.Store(0)
+		a.conn = info.Conn.(*guestConn)
+		a.conn.received.Store(0)
 	}})
-	response, err := t.Transport.RoundTrip(r.WithContext(context.WithValue(ctx, requestDoneKey{}, ctx.Done())))
+	response, err := pool.RoundTrip(r.WithContext(context.WithValue(ctx, attemptKey{}, a)))
 	if err != nil {
-		return nil, explain(err, r, conn)
+		return nil, explain(err, r, a.conn)
 	}
 	unframed := response.ContentLength < 0 && len(response.TransferEncoding) == 0 && response.Body != http.NoBody
-	if confirmer, ok := conn.Conn.(eofConfirmer); ok && unframed {
+	if confirmer, ok := a.conn.Conn.(eofConfirmer); ok && unframed {
 		response.Body = confirmedBody{response.Body, confirmer}
 	}
 	return response, nil
@@ -92,17 +139,6 @@ type unansweredError struct {
 }
 
 func (e *unansweredError) Unwrap() error { return e.error }
-
-// forbidReplay keeps net/http from repeating a POST that has an idempotency key, which the service may ignore.
-// net/http recognizes only the canonical spelling of these headers.
-func forbidReplay(h http.Header) {
-	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
-		if values, found := h[name]; found {
-			h[strings.ToLower(name)] = values
-			delete(h, name)
-		}
-	}
-}
 
 // guestConn counts the bytes of the current response.
 type guestConn struct {

@@ -27,6 +27,8 @@ type Options struct {
 	// Hosts lists names that Chromium may resolve, in addition to the loopback names. Chromium
 	// accepts any certificate if the list is not empty.
 	Hosts []string
+	// Local is a name that leads to 127.0.0.1. With it, Chromium also accepts any certificate.
+	Local string
 	// ThirdParty means that the pages belong to another project. Their errors do not fail the test.
 	ThirdParty bool
 }
@@ -48,13 +50,16 @@ func Start(t testing.TB, o Options) *Page {
 	path, err := exec.LookPath("chromium")
 	require.NoError(t, err, "to install Chromium, run as root: hack/packages.sh install console")
 	rules := strings.Join(append([]string{"MAP * ~NOTFOUND", "127.0.0.1", "localhost", "*.localhost"}, o.Hosts...), ", EXCLUDE ")
+	if o.Local != "" {
+		rules = "MAP " + o.Local + " 127.0.0.1, " + rules
+	}
 	home := t.TempDir()
 	flags := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
 		chromedp.ExecPath(path), chromedp.DisableGPU, chromedp.WindowSize(wide, height),
 		chromedp.Env("HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home),
 		chromedp.Flag("lang", "en"), chromedp.Flag("no-proxy-server", true), chromedp.Flag("host-resolver-rules", rules),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-popup-blocking", false),
-		chromedp.Flag("ignore-certificate-errors", len(o.Hosts) > 0))
+		chromedp.Flag("ignore-certificate-errors", len(o.Hosts) > 0 || o.Local != ""))
 	if len(o.Prefix) > 0 {
 		prefix := exec.Command(o.Prefix[0], o.Prefix[1:]...)
 		require.NoError(t, prefix.Err)

@@ -2,10 +2,8 @@
 package testsshd
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -17,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testlatency"
 	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 )
 
@@ -85,32 +84,8 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, roundTrip time.Durati
 		return
 	}
 	var copying sync.WaitGroup
-	copying.Go(func() { copyDelayed(in, conn, roundTrip/2) })
-	copyDelayed(conn, out, roundTrip/2)
+	copying.Go(func() { testlatency.Copy(in, conn, roundTrip/2) })
+	testlatency.Copy(conn, out, roundTrip/2)
 	copying.Wait()
 	_ = cmd.Wait() // sshd also fails after an ordinary disconnection.
-}
-
-// copyDelayed adds latency without limiting the throughput, and then closes the destination.
-func copyDelayed(to io.WriteCloser, from io.Reader, delay time.Duration) {
-	type packet struct {
-		data []byte
-		due  time.Time
-	}
-	packets := make(chan packet, 1024)
-	go func() {
-		defer close(packets)
-		for buffer := make([]byte, 64<<10); ; {
-			n, err := from.Read(buffer)
-			if err != nil {
-				return
-			}
-			packets <- packet{bytes.Clone(buffer[:n]), time.Now().Add(delay)}
-		}
-	}()
-	for p := range packets {
-		time.Sleep(time.Until(p.due))
-		_, _ = to.Write(p.data) // The other direction ends the connection.
-	}
-	_ = to.Close()
 }

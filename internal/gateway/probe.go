@@ -1,0 +1,58 @@
+package gateway
+
+import (
+	"context"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+)
+
+// probeInterval is the pause between two attempts of a probe, and probeTimeout limits each of them.
+const probeInterval, probeTimeout = 50 * time.Millisecond, 5 * time.Second
+
+// A probe is a request that is repeated during an outage, from some time after its start.
+type probe struct {
+	after   time.Duration
+	request string
+}
+
+// probes avoids the pages of a service, which can be slow. The second request is invalid, so an HTTP server refuses it
+// itself, even if its application drops or delays every unknown path.
+var probes = []probe{
+	{0, "HEAD " + proxy.ProbePath + " HTTP/1.1"},
+	{time.Second / 4, "OPTIONS * HTTP/1.1\r\nContent-Length: none"},
+}
+
+// probeUntilAnswer returns the guest in which a service has given any HTTP answer, or the zero value when ctx ends.
+func (g *Gateway) probeUntilAnswer(ctx context.Context, k serviceKey, p probe) guestKey {
+	for pause := p.after; ; pause = probeInterval {
+		select {
+		case <-ctx.Done():
+			return guestKey{}
+		case <-time.After(pause):
+		}
+		if target := g.probeTarget(ctx, k.host); target != nil && target.answers(ctx, k, p) {
+			return target.key
+		}
+	}
+}
+
+// probeTarget returns the guest that serves a host, or nil.
+func (g *Gateway) probeTarget(ctx context.Context, host string) *guest {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	contract := g.routes.guestFor(host)
+	if contract == nil || g.guests == nil {
+		return nil
+	}
+	target := g.guestOf(ctx, contract)
+	target.site(host).proxy.Close() // An idle connection can lead to the previous process.
+	return target
+}
+
+func (g *guest) answers(ctx context.Context, k serviceKey, p probe) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	conn, err := g.dial(ctx, int(k.port))
+	return err == nil && proxy.Probe(ctx, conn, p.request, k.host) != 0
+}

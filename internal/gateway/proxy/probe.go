@@ -1,0 +1,24 @@
+package proxy
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+)
+
+// ProbePath is a path that no service has, because the gateway never forwards it.
+const ProbePath = "/.infra/probe"
+
+// Probe sends the first lines of a request, and closes the connection. It returns the status of the answer, or 0.
+func Probe(ctx context.Context, conn net.Conn, request, host string) (status int) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // SSH channels have no deadlines.
+	if _, err := fmt.Fprintf(conn, "%s\r\nHost: %s\r\nUser-Agent: infra-gateway\r\nConnection: close\r\n\r\n", request, host); err != nil {
+		return 0
+	}
+	var minor int
+	_, _ = fmt.Fscanf(io.LimitReader(conn, int64(len("HTTP/1.1 200"))), "HTTP/1.%d %d", &minor, &status) // The status stays 0.
+	return status
+}
