@@ -2,12 +2,17 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -19,23 +24,66 @@ const routePortTimeout = 5 * time.Second
 // that serves ComputeContracts. It ignores a guest that it cannot reach, because the controller also watches these ports.
 func (c *Client) PortWarnings(ctx context.Context, g DeclaredGuest, routes ...v1alpha1.Route) (warnings []string) {
 	routes = slices.DeleteFunc(slices.Clone(routes), func(r v1alpha1.Route) bool { return r.Contract != g.Contract })
-	if len(routes) == 0 || !g.Deployment.HasGuest(g.Contract) {
-		return nil
+	if len(routes) > 0 {
+		c.withPorts(ctx, g, func(ctx context.Context, dial guestclient.PortDialer) { warnings = portWarnings(ctx, dial, g, routes) })
+	}
+	return warnings
+}
+
+// InspectPort is like PortWarnings for a new route. It also returns an error if the port speaks only TLS.
+func (c *Client) InspectPort(ctx context.Context, r Route) (warnings []string, err error) {
+	g := DeclaredGuest{r.Deployment, r.Contract}
+	c.withPorts(ctx, g, func(ctx context.Context, dial guestclient.PortDialer) {
+		if warnings = portWarnings(ctx, dial, g, []v1alpha1.Route{r.Route}); len(warnings) == 0 && speaksOnlyTLS(ctx, dial, r.Route) {
+			err = fmt.Errorf("port %d of %s speaks only TLS, but the gateway sends plain HTTP, because it provides HTTPS itself: "+
+				"expose the service's HTTP port, or turn off TLS in the service", r.Port, r.Guest)
+		}
+	})
+	return warnings, err
+}
+
+// speaksOnlyTLS sends a handshake only to a port that has refused plain HTTP, because other servers log it as garbage.
+func speaksOnlyTLS(ctx context.Context, dial guestclient.PortDialer, r v1alpha1.Route) bool {
+	conn, err := dial(ctx, int(r.Port))
+	if err != nil {
+		return false
+	}
+	if status := proxy.Probe(ctx, conn, "HEAD "+proxy.ProbePath+" HTTP/1.1", r.Host); status != 0 && status != http.StatusBadRequest {
+		return false
+	}
+	if conn, err = dial(ctx, int(r.Port)); err != nil {
+		return false
+	}
+	defer conn.Close() //nolint:errcheck // the result is known
+	err = tls.Client(conn, &tls.Config{ServerName: r.Host, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}).HandshakeContext(ctx)
+	_, hasCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	alert, hasAlert := errors.AsType[*net.OpError](err)
+	return hasCertificate || hasAlert && alert.Op == "remote error"
+}
+
+// withPorts logs in to a guest once, and calls check unless that fails.
+func (c *Client) withPorts(ctx context.Context, g DeclaredGuest, check func(context.Context, guestclient.PortDialer)) {
+	if !g.Deployment.HasGuest(g.Contract) {
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, routePortTimeout)
 	defer cancel()
 	conn, err := c.Dial(ctx, g)
 	if err != nil {
-		return nil
+		return
 	}
 	defer conn.Close() //nolint:errcheck // the result is known
+	check(ctx, conn.DialPort)
+}
+
+func portWarnings(ctx context.Context, dial guestclient.PortDialer, g DeclaredGuest, routes []v1alpha1.Route) (warnings []string) {
 	advice := "start the service, or correct the port"
 	if g.Deployment.IsProject() {
 		advice = "a route requires the first number of an entry in ports, and the service must listen at the second, on 0.0.0.0"
 	}
 	var closed []v1alpha1.Route
 	_ = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
-		if routes = closedRoutes(ctx, conn.DialPort, routes); ctx.Err() == nil {
+		if routes = closedRoutes(ctx, dial, routes); ctx.Err() == nil {
 			closed = routes
 		}
 		return len(routes) == 0 || !g.Deployment.IsProject(), nil // A project's service may have just started.

@@ -2,7 +2,10 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -10,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -29,4 +33,18 @@ func TestAClosedPortIsFoundAfterManyOpenOnes(t *testing.T) {
 		require.Equal(t, []v1alpha1.Route{closed}, closedRoutes(ctx, dial, routes))
 		require.NoError(t, ctx.Err())
 	})
+}
+
+func TestOnlyAPortWithTLSIsReportedAsSuch(t *testing.T) {
+	refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadRequest) })
+	unknownName := httptest.NewUnstartedServer(refuse)
+	unknownName.TLS = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, net.ErrClosed }}
+	unknownName.StartTLS()
+	for server, want := range map[*httptest.Server]bool{httptest.NewTLSServer(refuse): true, unknownName: true, httptest.NewServer(refuse): false} {
+		dial := func(context.Context, int) (net.Conn, error) { return net.Dial("tcp", server.Listener.Addr().String()) }
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
+		require.Equal(t, want, speaksOnlyTLS(ctx, dial, v1alpha1.Route{Host: "app.example.net"}), server.URL)
+		cancel()
+		server.Close()
+	}
 }

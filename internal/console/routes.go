@@ -145,9 +145,9 @@ func (s *Server) expose(ctx context.Context, g *guest, value string, fields map[
 	if err := cmp.Or(client.CheckGateway(g.d), err); err != nil {
 		return nil, err
 	}
-	wanted := v1alpha1.Route{Host: strings.ToLower(fields["host"]), Contract: g.Contract, Port: int32(port), Access: v1alpha1.RoutePrivate}
-	if len(validation.IsDNS1123Subdomain(wanted.Host)) > 0 {
-		return nil, fmt.Errorf("invalid DNS name %.100q: enter a name without a scheme or a port, such as app.example.net", wanted.Host)
+	wanted := v1alpha1.Route{Contract: g.Contract, Port: int32(port), Access: v1alpha1.RoutePrivate}
+	if wanted.Host, err = client.ParseRouteHost(fields["host"]); err != nil {
+		return nil, err
 	}
 	format := "expose %s %s --host %s"
 	if fields["public"] == "true" {

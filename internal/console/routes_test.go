@@ -21,10 +21,10 @@ func testRoutes(t *testing.T, p *page) {
 	}
 	expose := func(f fields) { p.must("/api/actions/expose", request("8080", f), &Result{}) }
 	p.fails(422, "1 to 65535", "/api/actions/expose", request("0", fields{"host": host}))
-	p.fails(422, "invalid DNS name", "/api/actions/expose", request("8080", fields{"host": "https://" + host}))
+	p.fails(422, "invalid DNS name", "/api/actions/expose", request("8080", fields{"host": host + "/blog"}))
 	p.fails(422, "private", "/api/actions/expose", request("8080", fields{"host": host, "public": "true", "localhost": "true"}))
 	p.fails(422, "has no route", "/api/actions/visit", request(host, nil))
-	expose(fields{"host": host})
+	expose(fields{"host": "https://" + host})
 	p.fails(422, "already leads to port 8080", "/api/actions/expose", request("9090", fields{"host": host}))
 	for _, lifetime := range []string{"", "soon", "-1h"} {
 		p.fails(422, "invalid lifetime", "/api/actions/share", request(host, fields{"lifetime": lifetime}))

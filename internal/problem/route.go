@@ -3,6 +3,7 @@ package problem
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -30,7 +31,7 @@ var certificateRemedies = map[string]string{
 	v1alpha1.ReasonCertificatePending:    "Wait. The request takes up to two minutes",
 	v1alpha1.ReasonDNSRecordMissing:      "Point the name's DNS record to the installation's machine" + retried,
 	v1alpha1.ReasonValidationUnreachable: "Check that the name's A and AAAA records point to the installation's machine, and open its ports 80 and 443" + retried,
-	v1alpha1.ReasonWrongServer:           "Another server answers at that name. Point its A and AAAA records to the installation's machine" + retried,
+	v1alpha1.ReasonWrongServer:           "Another server answers at that name. Point its A and AAAA records to the installation's machine, without a proxy such as Cloudflare's" + retried,
 	v1alpha1.ReasonAuthorityLimit:        "Wait until the authority's limit ends, or use another name" + retried,
 	v1alpha1.ReasonListenFailed:          "Remove the cause, and restart the installation's service",
 }
@@ -71,8 +72,12 @@ func (w *Workspace) RouteFaults(d *view.Deployment, r v1alpha1.Route) (faults []
 		faults = append(faults, "the certificate is missing or expires soon: see kubectl infra status")
 	}
 	for _, g := range d.Guests(w.Contracts) {
-		if closed := compute.Condition(g.Current, v1alpha1.ConditionRoutesOpen, isFalse); closed != nil && g.Contract == r.Contract {
+		switch closed := compute.Condition(g.Current, v1alpha1.ConditionRoutesOpen, isFalse); {
+		case closed == nil || g.Contract != r.Contract:
+		case len(g.Current.Status.ClosedPorts) == 0: // An earlier release lists no ports.
 			faults = append(faults, printable.Line(closed.Message))
+		case slices.Contains(g.Current.Status.ClosedPorts, r.Port):
+			faults = append(faults, fmt.Sprintf("nothing listens at port %d on the guest's loopback interface", r.Port))
 		}
 	}
 	return faults

@@ -47,6 +47,11 @@ func TestAClosedPortIsAFaultOfItsGuestsRoutes(t *testing.T) {
 	cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionRoutesOpen, Status: isFalse, Message: "nothing listens"}}
 	assert.Equal(t, []string{"nothing listens"}, w.RouteFaults(d, route))
 	assert.Empty(t, w.RouteFaults(d, v1alpha1.Route{Contract: "other"}))
+	cc.Status.ClosedPorts = []int32{81, 82}
+	for port, faults := range map[int32]int{80: 0, 81: 1, 82: 1} {
+		route.Port = port
+		assert.Len(t, w.RouteFaults(d, route), faults, port)
+	}
 }
 
 func TestARouteIsNotFaultlessWhileItsStateIsUnknown(t *testing.T) {

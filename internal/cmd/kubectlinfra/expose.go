@@ -19,9 +19,10 @@ import (
 // exposeOptions contains the arguments and flags of `kubectl infra expose`.
 type exposeOptions struct {
 	Streams
-	ref          client.Reference
-	port         int32
-	host, output string
+	ref    client.Reference
+	port   int32
+	hosts  []string
+	output string
 	// accessGiven is true if the command line contains --public with any value.
 	public, accessGiven, remove bool
 	// asLocalhostGiven is true if the command line contains --as-localhost with any value.
@@ -39,7 +40,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 			"For a private route without a valid link, the command prints a link that works for one day.\n\n" +
 			"If the gateway obtains its own certificates, the command waits until the name answers, or names the cause. The route stays in either case.\n\n" +
 			"Without a port, the command lists the routes and their problems.",
-		Example: "  kubectl infra expose web 8080\n  kubectl infra expose web front 8080 --host app.example.net --public\n" +
+		Example: "  kubectl infra expose web 8080\n  kubectl infra expose web front 8080 --host example.net --host www.example.net --public\n" +
 			"  kubectl infra expose\n  kubectl infra expose --host app.example.net --remove",
 		Args: cobra.MaximumNArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,15 +52,18 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 			if err := o.checkFlags(); err != nil {
 				return usage(cmd, "%v", err)
 			}
-			if o.remove || o.port == 0 { // --host selects an existing route.
-				o.host = routeHost(o.host)
+			if err := o.parseHosts(); err != nil {
+				return usage(cmd, "--host: %v", err)
 			}
 			c, err := f.client()
 			switch {
 			case err != nil:
 				return err
 			case o.remove:
-				return o.removeRoute(cmd.Context(), c)
+				for _, host := range o.hostsOrDefault() {
+					err = errors.Join(err, o.removeRoute(cmd.Context(), c, host))
+				}
+				return err
 			case o.port != 0:
 				return o.expose(cmd.Context(), f, c)
 			}
@@ -67,7 +71,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),
 	}
-	cmd.Flags().StringVar(&o.host, "host", "", "The DNS name. On a development server, it defaults to NAME.localhost.")
+	cmd.Flags().StringSliceVar(&o.hosts, "host", nil, "The DNS name. Repeat the flag for more names. On a development server, it defaults to NAME.localhost.")
 	cmd.Flags().BoolVar(&o.public, "public", false, "Admit everyone. To make a public route private again, specify --public=false.")
 	cmd.Flags().BoolVar(&o.asLocalhost, "as-localhost", false,
 		"Present the requests of a private route as if they were for localhost. Use it if the service answers 403, as JupyterLab and Vite do. To undo it, pass --as-localhost=false.")
@@ -107,9 +111,9 @@ func (o *exposeOptions) checkFlags() error {
 		return errors.New("--public requires a guest and a port: specify both, as `kubectl infra expose` lists them")
 	case o.asLocalhostGiven && (o.remove || o.port == 0):
 		return errors.New("--as-localhost applies only when you expose a port: specify a guest and a port, without --remove")
-	case o.host != "" && o.ref.Name != "" && o.port == 0 && !o.remove:
+	case len(o.hosts) > 0 && o.ref.Name != "" && o.port == 0 && !o.remove:
 		return errors.New("specify the port on which the service listens in the guest")
-	case o.remove && o.host == "" && o.ref.Name == "":
+	case o.remove && len(o.hosts) == 0 && o.ref.Name == "":
 		return errors.New("--remove requires a guest or --host")
 	case o.output != "" && (o.remove || o.port != 0 || o.output != "json" && o.output != "yaml"):
 		return fmt.Errorf("invalid --output %q: only the list has an output format, which is json or yaml", o.output)
@@ -117,25 +121,51 @@ func (o *exposeOptions) checkFlags() error {
 	return nil
 }
 
-// selected returns the routes that match the guest, port and host on the command line.
-func (o *exposeOptions) selected(ctx context.Context, t *client.RouteTable) (d *client.Deployment, routes []client.Route, err error) {
+// parseHosts converts the names to the form that routes have, and removes repetitions.
+func (o *exposeOptions) parseHosts() error {
+	var hosts []string
+	for _, text := range o.hosts {
+		host, err := client.ParseRouteHost(text)
+		if (o.remove || o.port == 0) && text != "" { // Any URL of an existing route selects it.
+			host = routeHost(strings.TrimSpace(text))
+		} else if err != nil {
+			return err
+		}
+		if !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	o.hosts = hosts
+	return nil
+}
+
+// hostsOrDefault returns one empty name if the command line has none.
+func (o *exposeOptions) hostsOrDefault() []string {
+	if len(o.hosts) == 0 {
+		return []string{""}
+	}
+	return o.hosts
+}
+
+// selected returns the routes that match the guest and the port on the command line, and the host unless it is empty.
+func (o *exposeOptions) selected(ctx context.Context, t *client.RouteTable, host string) (d *client.Deployment, routes []client.Route, err error) {
 	if o.ref.Name != "" {
 		if d, err = t.Find(ctx, o.ref); err != nil {
 			return nil, nil, err
 		}
 	}
 	return d, slices.DeleteFunc(slices.Clone(t.Routes), func(r client.Route) bool {
-		return d != nil && r.Deployment != d || cmp.Or(o.ref.Contract, r.Contract) != r.Contract || cmp.Or(o.port, r.Port) != r.Port || cmp.Or(o.host, r.Host) != r.Host
+		return d != nil && r.Deployment != d || cmp.Or(o.ref.Contract, r.Contract) != r.Contract || cmp.Or(o.port, r.Port) != r.Port || cmp.Or(host, r.Host) != r.Host
 	}), nil
 }
 
 // route returns the route that the command line describes. It keeps the links of an existing route.
-func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable) (out client.Route, err error) {
-	d, same, err := o.selected(ctx, t)
+func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable, host string) (out client.Route, err error) {
+	d, same, err := o.selected(ctx, t, host)
 	if err != nil {
 		return out, err
 	}
-	r := v1alpha1.Route{Host: o.host, Contract: o.ref.Contract, Port: o.port, Access: v1alpha1.RoutePrivate}
+	r := v1alpha1.Route{Host: host, Contract: o.ref.Contract, Port: o.port, Access: v1alpha1.RoutePrivate}
 	if r.Contract == "" {
 		r.Contract, err = d.OnlyContract()
 	} else if d.Declared(r.Contract) == nil {
@@ -155,7 +185,7 @@ func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable) (out cl
 		case old.Deployment != d && t.Holds(d, r.Host):
 		case old.Deployment != d:
 			return out, fmt.Errorf("%s already uses the host %s: choose another --host, or run `kubectl infra expose %s --host %[2]s --remove`", old.Deployment.Describe(), r.Host, old.Guest)
-		case moved && o.host == "":
+		case moved && host == "":
 			return out, fmt.Errorf("%s already leads to port %d of %s: choose another --host, or specify --host %[1]s to change the route", r.Host, old.Port, old.Guest)
 		case moved && old.Access == v1alpha1.RoutePublic && !o.accessGiven:
 			return out, fmt.Errorf("%s is public: specify --public to publish port %d instead, or --public=false to make the route private", r.Host, r.Port)
@@ -172,53 +202,80 @@ func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable) (out cl
 	return t.Describe(d, r), nil
 }
 
+// exposure is a stored route with the address and the note that the command prints for it.
+type exposure struct {
+	client.Route
+	address, note string
+}
+
+// store adds a route to its deployment, with a new link if it requires one.
+func (o *exposeOptions) store(ctx context.Context, t *client.RouteTable, host string) (e exposure, err error) {
+	if e.Route, err = o.route(ctx, t, host); err != nil {
+		return e, err
+	}
+	switch e.address = e.URL; {
+	case e.Access == v1alpha1.RoutePublic:
+		e.note = "Anyone can open it. To make it private, repeat this command with --public=false."
+	case len(e.ValidLinks(o.Clock.Now())) > 0:
+		e.note = "It is private, and its links remain valid. For another link, run: kubectl infra share " + e.Host
+	default:
+		var link v1alpha1.RouteLink
+		link, e.address, err = e.AddLink("", o.Clock.Now(), defaultLinkLifetime)
+		e.note = "It is private. " + linkNote(e.Host, link)
+	}
+	if e.LacksProxy() {
+		e.note += "\nThe development server serves only names below localhost by itself, so this name requires a DNS record and an HTTPS proxy."
+	}
+	e.note = fmt.Sprintf("%s leads to port %d of %s. %s", e.URL, e.Port, e.Guest, e.note)
+	e.Store()
+	return e, err
+}
+
+// expose saves the routes of all names or of none, and then checks them.
 func (o *exposeOptions) expose(ctx context.Context, f *factory, c *client.Client) error {
 	contracts, err := f.contracts(c)
 	if err != nil {
 		return err
 	}
-	var r client.Route
-	var url, note string
+	hosts := o.hostsOrDefault()
+	exposed := make([]exposure, len(hosts))
 	c.AwaitFirstStatus(ctx, o.ref)
 	err = c.EditRoutes(ctx, func(t *client.RouteTable) (_ *client.Deployment, err error) {
-		if r, err = o.route(ctx, t); err != nil {
-			return nil, err
+		for i := 0; i < len(hosts) && err == nil; i++ {
+			exposed[i], err = o.store(ctx, t, hosts[i])
 		}
-		switch url = r.URL; {
-		case r.Access == v1alpha1.RoutePublic:
-			note = "Anyone can open it. To make it private, repeat this command with --public=false."
-		case len(r.ValidLinks(o.Clock.Now())) > 0:
-			note = "It is private, and its links remain valid. For another link, run: kubectl infra share " + r.Host
-		default:
-			var link v1alpha1.RouteLink
-			link, url, err = r.AddLink("", o.Clock.Now(), defaultLinkLifetime)
-			note = "It is private. " + linkNote(r.Host, link)
-		}
-		return r.Store(), err
+		return exposed[0].Deployment, err
 	})
 	if err != nil {
 		return err
 	}
-	if r.LacksProxy() {
-		note += "\nThe development server serves only names below localhost by itself, so this name requires a DNS record and an HTTPS proxy."
+	var warnings []string
+	var portErr error
+	if o.timeout > 0 { // All names lead to the same port.
+		warnings, portErr = contracts.InspectPort(ctx, exposed[0].Route)
 	}
-	note = fmt.Sprintf("%s leads to port %d of %s. %s", r.URL, r.Port, r.Guest, note)
-	if err = o.awaitName(ctx, c, r, url); err != nil {
-		note = "The route stays, and works as soon as you have removed the cause below. Its address is:"
-	} else if o.timeout > 0 {
-		g := client.DeclaredGuest{Deployment: r.Deployment, Contract: r.Contract}
-		for _, warning := range contracts.PortWarnings(ctx, g, r.Route) {
-			fmt.Fprintln(o.Err, "Warning: "+warning)
+	for _, warning := range warnings {
+		fmt.Fprintln(o.Err, "Warning: "+warning)
+	}
+	errs := []error{portErr}
+	for _, e := range exposed {
+		var nameErr error
+		if portErr == nil {
+			nameErr = o.awaitName(ctx, c, e.Route, e.address)
 		}
+		if portErr != nil || nameErr != nil {
+			e.note = "The route stays, and works as soon as you have removed the cause below. Its address is:"
+		}
+		errs = append(errs, o.printURL(e.Route, e.note, e.address), nameErr)
 	}
-	return errors.Join(o.printURL(r, note, url), err)
+	return errors.Join(errs...)
 }
 
-func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client) error {
+func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client, host string) error {
 	var r client.Route
 	var others []client.Route
 	err := c.EditRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
-		_, routes, err := o.selected(ctx, t)
+		_, routes, err := o.selected(ctx, t, host)
 		switch {
 		case err != nil:
 			return nil, err
@@ -251,7 +308,8 @@ func (o *exposeOptions) list(ctx context.Context, f *factory) error {
 	if err != nil {
 		return err
 	}
-	_, routes, err := o.selected(ctx, t)
+	_, routes, err := o.selected(ctx, t, "")
+	routes = slices.DeleteFunc(routes, func(r client.Route) bool { return len(o.hosts) > 0 && !slices.Contains(o.hosts, r.Host) })
 	for i := range routes {
 		r := &routes[i]
 		r.Problems = append(r.Problems, w.RouteFaults(r.Deployment, r.Route)...)

@@ -65,7 +65,7 @@ func testExpose(t *testing.T, p plugin) {
 	require.Equal(t, "http://web.localhost:7480/\n", p.run(t, "expose", "web/front", "8080"))
 	for command, want := range map[string]string{
 		"web 9090": "already leads to port 8080", "web 65536": `invalid port "65536"`, "web back 80": `no contract "back"`, "absent 80": "not found: to see the names",
-		"web 80 --host Web.example": `use "web.example"`, "web --public": "requires a guest and a port", "web --host a.example": "specify the port",
+		"web 80 --host a.example --host b.example/c": "invalid DNS name", "web --public": "requires a guest and a port", "web --host a.example": "specify the port",
 		"--remove": "requires a guest or --host", "web 9090 --remove": "no route matches", "web/front front 80": "already names a contract",
 	} {
 		p.refuses(t, want, "expose "+command)
@@ -80,6 +80,10 @@ func testExpose(t *testing.T, p plugin) {
 	p.refuses(t, "2 routes match", "expose web --remove")
 	p.refuses(t, "no route matches", "expose web --host :80 --remove")
 	p.run(t, "expose", "--host", "https://Web.example/", "--remove")
+	require.Equal(t, "https://a.example/\nhttps://xn--bcher-kva.example/\n",
+		p.run(t, "expose", "web", "80", "--public", "--host", "https://A.example/", "--host", "bücher.example,a.example"))
+	require.Len(t, p.get(t, "web").Spec.Routes, 3)
+	p.run(t, "expose", "--remove", "--host", "a.example", "--host", "Bücher.example")
 	p.run(t, "expose", "web", "front", "--remove")
 	require.Empty(t, p.get(t, "web").Spec.Routes)
 }
@@ -239,6 +243,10 @@ func TestExposedPageOpens(t *testing.T) {
 	status := p.get(t, "web").Status
 	require.Equal(t, before, status.Requests)
 	require.Empty(t, status.Replacements)
+
+	secure := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(secure.Close)
+	p.refuses(t, "speaks only TLS", "expose web --host secure.localhost "+strings.TrimPrefix(secure.URL, "https://127.0.0.1:"))
 }
 
 func TestExposeSaysThatWorkspacesGetNoRoutes(t *testing.T) {

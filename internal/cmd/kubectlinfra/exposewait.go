@@ -31,6 +31,7 @@ type reach int
 
 const (
 	reachedNothing reach = iota // The name has no address, its port is closed, or it leads elsewhere.
+	reachedLoop                 // A proxy in front asks the gateway over HTTP, and passes on its redirect to HTTPS.
 	reachedPort                 // The handshake has failed, as it does without a certificate.
 	reachedGateway              // The gateway could not reach the service.
 	reachedService
@@ -102,6 +103,10 @@ func (w *nameWait) observe(visit visitResult, failure *v1alpha1.CertificateFailu
 	case visit.reach == reachedGateway:
 		w.cause = fmt.Errorf("the service behind %s does not answer (%w): check the port. For a Compose project, it is the first number in an entry of ports", w.host, visit.err)
 		return true
+	case visit.reach == reachedLoop:
+		w.cause = fmt.Errorf("%s redirects to itself, because a proxy in front connects to port 80 instead of 443: "+
+			"at Cloudflare, set the SSL/TLS mode to Full (strict), or turn off the proxy in the DNS record", w.host)
+		return true
 	case failure != nil:
 		p := problem.OfCertificate(w.host, failure, now)
 		w.cause = fmt.Errorf("%s. %s", p.Message, p.Remedy)
@@ -121,29 +126,33 @@ func visitName(ctx context.Context, url, token string) visitResult {
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{TLSHandshakeStart: func() { connected.Store(true) }})
 	// A gateway answers this path itself, so it shows whether the name still leads to another server.
-	status, fromGateway, err := head(ctx, url+".infra/", "")
-	if err == nil && !fromGateway {
+	reserved := url + ".infra/"
+	status, header, err := head(ctx, reserved, "")
+	switch {
+	case err != nil:
+	case header.Get("Location") == reserved:
+		return visitResult{reachedLoop, errors.New(http.StatusText(status))}
+	case header.Get(proxy.ErrorHeader) == "":
 		return visitResult{reachedNothing, errors.New("another server answers")}
-	}
-	if err == nil {
-		status, fromGateway, err = head(ctx, url, token)
+	default:
+		status, header, err = head(ctx, url, token)
 	}
 	switch {
 	case err != nil && connected.Load():
 		return visitResult{reachedPort, err}
 	case err != nil:
 		return visitResult{reachedNothing, err}
-	case fromGateway && status != http.StatusUnauthorized:
+	case header.Get(proxy.ErrorHeader) != "" && status != http.StatusUnauthorized:
 		return visitResult{reachedGateway, errors.New(http.StatusText(status))}
 	}
 	return visitResult{reach: reachedService}
 }
 
-// head makes one request, and reports whether its response is an error page of a gateway.
-func head(ctx context.Context, url, token string) (status int, fromGateway bool, _ error) {
+// head makes one request, and follows no redirect.
+func head(ctx context.Context, url, token string) (status int, _ http.Header, _ error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, url, http.NoBody)
 	if err != nil {
-		return 0, false, err
+		return 0, nil, err
 	}
 	request.Header.Set(proxy.TokenHeader, token)
 	transport := &http.Transport{
@@ -152,7 +161,7 @@ func head(ctx context.Context, url, token string) (status int, fromGateway bool,
 	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return 0, false, err
+		return 0, nil, err
 	}
-	return response.StatusCode, response.Header.Get(proxy.ErrorHeader) != "", response.Body.Close()
+	return response.StatusCode, response.Header, response.Body.Close()
 }

@@ -31,6 +31,7 @@ func TestWaitForANameEndsWithItsCause(t *testing.T) {
 		"the service answers":          {reachedService, earlier, true, ""},
 		"nothing listens in the guest": {reachedGateway, nil, true, "check the port"},
 		"the first attempt runs":       {reachedNothing, failure(v1alpha1.ReasonCertificatePending, ""), false, "Wait"},
+		"a proxy uses port 80":         {reachedLoop, earlier, true, "Full (strict)"},
 		"the status lags":              {reachedService, failure(v1alpha1.ReasonCertificatePending, ""), false, ""},
 		"the authority is unknown":     {reachedPort, nil, false, "no certificate that this machine trusts"},
 		"only this client is cut off":  {reachedNothing, nil, false, "open port 443"},
@@ -61,9 +62,14 @@ func TestVisitTellsTheGatewayFromOtherServers(t *testing.T) {
 		})
 		return mux
 	}
+	loop := http.NewServeMux()
+	loop.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, "http://"+r.Host+r.URL.Path, http.StatusPermanentRedirect)
+	})
 	for handler, want := range map[http.Handler]reach{
-		http.NewServeMux():                                     reachedNothing,
-		gateway(proxy.ErrBadGateway):                           reachedGateway,
+		loop:                         reachedLoop,
+		http.NewServeMux():           reachedNothing,
+		gateway(proxy.ErrBadGateway): reachedGateway,
 		gateway(&proxy.Error{Status: http.StatusUnauthorized}): reachedService,
 		gateway(http.NotFoundHandler()):                        reachedService,
 	} {

@@ -80,7 +80,8 @@ func routeHost(arg string) string {
 	if u, err := url.Parse(arg); err == nil && u.Host != "" {
 		host = u.Host
 	}
-	return cmp.Or(strings.ToLower((&url.URL{Host: host}).Hostname()), arg)
+	host, _ = client.ParseRouteHost((&url.URL{Host: host}).Hostname())
+	return cmp.Or(host, arg)
 }
 
 // routes returns the routes of the host. There are several only if deployments compete for the host.

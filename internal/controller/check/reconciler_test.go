@@ -232,6 +232,7 @@ func TestFailureOutlastsARestartAndAStop(t *testing.T) {
 		w.stored.Spec.RestartToken = "again"
 		w.after(time.Minute, metav1.ConditionUnknown)
 		require.Equal(t, v1alpha1.ReasonPortClosed, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
+		require.Equal(t, []int32{8080}, w.stored.Status.ClosedPorts)
 		w.stored.Status.Attempt.Power = new(w.stored.Spec.Power())
 		w.after(time.Hour, metav1.ConditionUnknown)
 		require.Equal(t, &failed.LastTransitionTime, w.stored.Status.UnhealthySince)

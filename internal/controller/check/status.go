@@ -40,6 +40,7 @@ func reportInterruption(c *v1alpha1.ComputeContract) {
 	rememberFailure(c)
 	if c.Spec.PowerState == v1alpha1.PowerStopped {
 		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
+		c.Status.ClosedPorts = nil
 	}
 	if len(c.Spec.Checks) > 0 {
 		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, "the checks start when the guest runs again")
@@ -70,13 +71,21 @@ func reportChecks(c *v1alpha1.ComputeContract, results []Result, requested bool)
 }
 
 func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []Result) {
-	if i := slices.IndexFunc(results, func(r Result) bool { return r.Verdict == Failing }); i >= 0 {
+	var closed []int32
+	for i, r := range results {
+		if r.Verdict == Failing {
+			closed = append(closed, ports[i])
+		}
+	}
+	if len(closed) > 0 {
+		c.Status.ClosedPorts = closed
 		meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
 			Type: v1alpha1.ConditionRoutesOpen, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonPortClosed,
-			Message: fmt.Sprintf("a route leads to port %d, but nothing listens there on the guest's loopback interface", ports[i]),
+			Message: fmt.Sprintf("a route leads to port %d, but nothing listens there on the guest's loopback interface", closed[0]),
 		})
 	} else if allPass(results) {
 		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
+		c.Status.ClosedPorts = nil
 	}
 }
 
