@@ -59,7 +59,7 @@ func explainStoreError(dir string, err error) error {
 		return fmt.Errorf("the store %s has failed for an unknown reason: start again, and if that fails too, keep the directory and read its file etcd.log (%w)", dir, err)
 	}
 	return fmt.Errorf("the store %s is damaged: run infra-apiserver standalone restore FILE, or if you have no backup, move that directory away, "+
-		"start again and follow \"The store was lost\" in docs/recovery.md; guests keep their disks (%w)", dir, err)
+		"start again and follow \"The store was lost\" in docs/recovery-operators.md; guests keep their disks (%w)", dir, err)
 }
 
 // checkStore detects damage early by reading etcd's whole database in dir. It does nothing if the

@@ -25,7 +25,7 @@ func (c *chain) endOutages() {
 	}
 }
 
-// followRecovery ends all faults and follows docs/recovery.md. The operator resolves holds and orphans
+// followRecovery ends all faults and follows docs/recovery-operators.md. The operator resolves holds and orphans
 // after one of the given periods.
 func (c *chain) followRecovery(neglect ...time.Duration) {
 	c.endOutages()

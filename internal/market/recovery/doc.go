@@ -14,5 +14,5 @@
 //   - client.go: the subresources through which controllers and the plugin reach all of this
 //
 // The package reads and writes only through [market.Own], so the API server and the simulation run
-// the same code. docs/recovery.md describes the behavior that users see.
+// the same code. docs/recovery-operators.md describes the behavior that users see.
 package recovery

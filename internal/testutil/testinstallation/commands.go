@@ -13,15 +13,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Documented returns the shell blocks in a section of docs/recovery.md.
+// Documented returns the shell blocks in a section of docs/recovery.md or docs/recovery-operators.md.
 func (i *Installation) Documented(section string) (blocks []string) {
 	i.t.Helper()
-	page, err := os.ReadFile(filepath.Join(i.Root, "docs", "recovery.md"))
-	require.NoError(i.t, err)
-	_, text, _ := strings.Cut(string(page), "\n## "+section+"\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
-		blocks = append(blocks, block[1])
+	for _, name := range []string{"recovery.md", "recovery-operators.md"} {
+		page, err := os.ReadFile(filepath.Join(i.Root, "docs", name))
+		require.NoError(i.t, err)
+		_, text, _ := strings.Cut(string(page), "\n## "+section+"\n")
+		text, _, _ = strings.Cut(text, "\n## ")
+		for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
+			blocks = append(blocks, block[1])
+		}
 	}
 	require.NotEmpty(i.t, blocks, "no commands in section %q", section)
 	return blocks

@@ -119,7 +119,7 @@ func postgresPrograms(t *testing.T) string {
 
 // A guest runs PostgreSQL under continuous writes. The test drains the first host, and every
 // acknowledged row must be on the second host. The test then destroys the second host and the
-// requester's store, and follows docs/recovery.md. A new guest must have the rows of the last backup.
+// requester's store, and follows docs/recovery-operators.md. A new guest must have the rows of the last backup.
 func TestDatabaseOutlivesItsHostsAndTheStore(t *testing.T) {
 	t.Parallel()
 	require.Zero(t, os.Geteuid(), "this test requires root")

@@ -45,7 +45,7 @@ func (i *installation) offline(change func()) {
 	i.start()
 }
 
-// follow runs the first commands in a section of docs/recovery.md and returns their output.
+// follow runs the first commands in a section of the recovery pages and returns their output.
 func (i *installation) follow(section string) string {
 	i.t.Helper()
 	return i.Shell(i.Documented(section)[0])
