@@ -28,6 +28,8 @@ func (d *delivery) await(o *outage) *proxy.Error {
 	var trial <-chan time.Time
 	if d.harmless && d.sent < maxSent-1 { // One delivery remains for the end of the outage.
 		trial = time.After(firstTrial << d.trials)
+	} else if !d.harmless && d.trials == 0 {
+		trial = time.After(d.gateway.quietTime)
 	}
 	d.trialOf, d.stream.pass = nil, guestKey{}
 	select {
@@ -37,7 +39,8 @@ func (d *delivery) await(o *outage) *proxy.Error {
 		}
 	case <-trial:
 		d.trials++
-		if contract := d.gateway.routes.guestFor(d.stream.host); contract != nil {
+		// A failed trial loses a write, so a write has none during what is certainly a restart or a move.
+		if contract := d.gateway.routes.guestFor(d.stream.host); contract != nil && (d.harmless || keyOf(contract) == o.guest && !o.refused.Load()) {
 			d.trialOf, d.stream.pass = o, keyOf(contract)
 		}
 		return nil
@@ -49,6 +52,14 @@ func (d *delivery) await(o *outage) *proxy.Error {
 		return errNoGuest
 	}
 	return proxy.ErrBadGateway
+}
+
+// settleTime returns how long a new connection must stay open before it gets the current attempt.
+func (d *delivery) settleTime() time.Duration {
+	if d.trialOf != nil && !d.harmless {
+		return d.gateway.quietTime
+	}
+	return d.gateway.settleTime
 }
 
 func (d *delivery) Answered() {

@@ -87,6 +87,7 @@ func startWith(t *testing.T, configure func(*Gateway), trusted ...string) *world
 	}, proxies, DefaultLimits())
 	require.NoError(t, err)
 	w.gateway.clock, w.gateway.holdTimeout, w.gateway.drainTimeout = w.clock, time.Second, 0
+	w.gateway.quietTime = time.Hour
 	configure(w.gateway)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

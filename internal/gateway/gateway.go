@@ -74,7 +74,7 @@ type Gateway struct {
 	login     loginFunc
 	clock     clock.PassiveClock
 	// Tests replace these durations.
-	loginTimeout, turnLength, holdTimeout, drainTimeout, settleTime time.Duration
+	loginTimeout, turnLength, holdTimeout, drainTimeout, settleTime, quietTime time.Duration
 	// logins owns the goroutines of the SSH connections and of the probes.
 	logins sync.WaitGroup
 
@@ -122,7 +122,7 @@ func newGateway(deploymentSource, contractSource versioned.Interface, login logi
 		factories: []framework.InformerFactory{deployments, contracts}, runner: framework.NewRunner[key]("infra_gateway", 1, clock.RealClock{}),
 		trusted: trusted, login: login, clock: clock.RealClock{}, streams: map[*stream]*list.Element{}, guests: map[guestKey]*guest{},
 		limits: limits, loginTimeout: proxy.ConnectTimeout, turnLength: turnLength, holdTimeout: holdTimeout, drainTimeout: drainTimeout,
-		settleTime: settleTime, services: map[serviceKey]*service{},
+		settleTime: settleTime, quietTime: quietTime, services: map[serviceKey]*service{},
 	}
 	g.lobby = g.newGuest(context.Background(), &v1alpha1.ComputeContract{})
 	var errs []error

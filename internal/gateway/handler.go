@@ -98,7 +98,7 @@ func (g *Gateway) send(w http.ResponseWriter, r *http.Request, d *delivery) *pro
 	}
 	s.site.proxy.ServeRoute(w, r, proxy.Route{
 		Port: int(s.route.Port), Private: s.route.Access != v1alpha1.RoutePublic, AsLocalhost: s.route.AsLocalhost,
-		SettleTime: g.settleTime, Cautious: d.sent > 0 || d.trialOf != nil, Observer: d,
+		SettleTime: d.settleTime(), Cautious: d.sent > 0 || d.trialOf != nil, Observer: d,
 	})
 	return nil
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"maps"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/klog/v2"
@@ -15,13 +16,15 @@ import (
 // has arrived. After a failure or a change of the guest, requests with side effects therefore wait until the service answers.
 //
 // A service can also drop a single request, which looks the same at first. Any answer ends the hold: to one of the
-// probes, or to a trial of a held request that has no side effects.
+// probes, or to a trial of a held request.
 
 const (
 	// holdTimeout is the longest outage that visitors do not notice.
 	holdTimeout = 30 * time.Second
 	// firstTrial is how long a request is held before its first trial. The time doubles after each trial.
 	firstTrial = time.Second / 2
+	// quietTime replaces both firstTrial and settleTime for the only trial of a request with side effects.
+	quietTime = time.Second
 	// settleTime is how long such a proxy may take to close a connection for which it finds no service.
 	settleTime = 20 * time.Millisecond
 	// maxSent limits the deliveries of a request without side effects, because that request may crash the service.
@@ -50,6 +53,9 @@ type outage struct {
 	// answeredBy is set before done is closed, unless the service has not answered in time.
 	answeredBy guestKey
 	stopProbes context.CancelFunc
+	// guest is the guest that answered before, and refused is true once a probe could not connect.
+	guest   guestKey
+	refused atomic.Bool
 }
 
 // outageOf returns the outage of a service, or nil. It starts one if the contract, which can be nil, is not the one
@@ -77,12 +83,12 @@ func (g *Gateway) suspect(ctx context.Context, k serviceKey, known *service) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(klog.NewContext(g.lobby.ctx, klog.FromContext(ctx)), g.holdTimeout)
-	o := &outage{done: make(chan struct{}), stopProbes: cancel}
+	o := &outage{done: make(chan struct{}), stopProbes: cancel, guest: known.guest}
 	known.outage = o
 	g.runner.Queue.Add(key{})
 	for _, p := range probes {
 		g.logins.Go(func() {
-			answeredBy := g.probeUntilAnswer(ctx, k, p)
+			answeredBy := g.probeUntilAnswer(ctx, k, o, p)
 			g.mu.Lock()
 			defer g.mu.Unlock()
 			g.endOutage(k, known, o, answeredBy)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/net/netutil"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -319,4 +320,29 @@ func TestAWriteAvoidsAConnectionThatItsServiceMayClose(t *testing.T) {
 	earlier := []string{peer("GET"), peer("POST")}
 	time.Sleep(time.Second)
 	require.NotContains(t, earlier, peer("POST"))
+}
+
+func TestAWriteReachesAServiceThatDropsEvenTheProbes(t *testing.T) {
+	w, s := startRestartable(t, func(g *Gateway) { g.holdTimeout, g.quietTime = time.Hour, quietTime })
+	s.picky.Store(true)
+	s.terse.Store(true)
+	w.get(http.StatusBadGateway, "POST "+host+"/", header)
+	w.echoed(w.post("/open/write"))
+	require.EqualValues(t, 1, s.count("POST /open/write").Load())
+}
+
+func TestAWriteReachesAServiceThatServesOneConnectionAtATime(t *testing.T) {
+	w, s := startRestartable(t, patient)
+	s.Close()
+	listener, err := net.Listen("tcp", s.Listener.Addr().String())
+	require.NoError(t, err)
+	single := &httptest.Server{Listener: netutil.LimitListener(listener, 1), Config: &http.Server{Handler: s}}
+	single.Start()
+	t.Cleanup(single.Close)
+	for range 2 {
+		w.get(http.StatusOK, "GET "+host+"/", header)
+		write := w.post("/write")
+		require.NoError(t, write.SetDeadline(time.Now().Add(time.Minute))) // The idle connection would last longer.
+		w.echoed(write)
+	}
 }

@@ -7,7 +7,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
 )
 
-// probeInterval is the pause between two attempts of a probe, and probeTimeout limits each of them.
+// probeInterval is the shortest pause between two attempts of a probe, and probeTimeout limits each of them.
 const probeInterval, probeTimeout = 50 * time.Millisecond, 5 * time.Second
 
 // A probe is a request that is repeated during an outage, from some time after its start.
@@ -24,14 +24,14 @@ var probes = []probe{
 }
 
 // probeUntilAnswer returns the guest in which a service has given any HTTP answer, or the zero value when ctx ends.
-func (g *Gateway) probeUntilAnswer(ctx context.Context, k serviceKey, p probe) guestKey {
-	for pause := p.after; ; pause = probeInterval {
+func (g *Gateway) probeUntilAnswer(ctx context.Context, k serviceKey, o *outage, p probe) guestKey {
+	for pause := p.after; ; pause = max(probeInterval, p.after) {
 		select {
 		case <-ctx.Done():
 			return guestKey{}
 		case <-time.After(pause):
 		}
-		if target := g.probeTarget(ctx, k.host); target != nil && target.answers(ctx, k, p) {
+		if target := g.probeTarget(ctx, k.host); target != nil && target.answers(ctx, k, o, p) {
 			return target.key
 		}
 	}
@@ -50,9 +50,13 @@ func (g *Gateway) probeTarget(ctx context.Context, host string) *guest {
 	return target
 }
 
-func (g *guest) answers(ctx context.Context, k serviceKey, p probe) bool {
+func (g *guest) answers(ctx context.Context, k serviceKey, o *outage, p probe) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	conn, err := g.dial(ctx, int(k.port))
-	return err == nil && proxy.Probe(ctx, conn, p.request, k.host) != 0
+	if err != nil {
+		o.refused.Store(true)
+		return false
+	}
+	return proxy.Probe(ctx, conn, p.request, k.host) != 0
 }

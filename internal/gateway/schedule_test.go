@@ -41,7 +41,7 @@ type schedule struct {
 func TestHoldInRandomSchedules(t *testing.T) {
 	for seed := range *holdSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w, visitor := startPublic(t, func(g *Gateway) { g.holdTimeout, g.drainTimeout = time.Hour, time.Hour })
+			w, visitor := startPublic(t, func(g *Gateway) { g.holdTimeout, g.drainTimeout, g.quietTime = time.Hour, time.Hour, quietTime })
 			s := &schedule{random: rand.New(rand.NewPCG(seed, 0)), guest: "web"}
 			s.world, s.service = withRestartable(w)
 			s.service.picky.Store(seed%2 == 1)

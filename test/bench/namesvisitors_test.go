@@ -94,7 +94,7 @@ func (s *site) slowVisitors(b *testing.B, g *testhttps.Gateway, version int) mea
 	}
 	s.awaitStall()
 	grown := heap() - before
-	// docs/names.md allows 200 KiB for each request besides the budget.
+	// docs/reference/gateway.md allows 200 KiB for each request besides the budget.
 	const allowed = proxy.DefaultBufferMiB<<20 + slowDownloads*200<<10
 	row := measure.Row{
 		What: fmt.Sprintf("Memory with %d slow visitors over HTTP/%d", slowDownloads, version), Ours: fmt.Sprintf("%d MiB", grown>>20),

@@ -17,7 +17,7 @@ type Error struct {
 
 var (
 	// ErrBadGateway means that the guest or its port did not give a valid response.
-	ErrBadGateway = &Error{http.StatusBadGateway, "The service did not answer. If it is yours, check that it listens on the guest's loopback interface at the configured port."}
+	ErrBadGateway = &Error{http.StatusBadGateway, "The service did not answer. If it is yours, check that it listens on the guest's loopback interface at the configured port, without TLS."}
 
 	errMethod       = &Error{http.StatusMethodNotAllowed, "The CONNECT method is not supported."}
 	errStalled      = &Error{http.StatusRequestTimeout, "The upload has stalled. Send the request again."}

@@ -93,6 +93,8 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			return response, err
 		}
 	}
+	// A service with few threads accepts no new connection while the idle ones are open.
+	defer time.AfterFunc(briefIdleTimeout, t.lasting.CloseIdleConnections).Stop()
 	return deliver(t.brief, r, t.route.SettleTime)
 }
 
