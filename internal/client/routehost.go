@@ -22,7 +22,7 @@ func ParseRouteHost(text string) (string, error) {
 	host, err := idna.New(idna.MapForLookup(), idna.CheckHyphens(false)).ToASCII(strings.TrimSuffix(name, "."))
 	if err != nil || !utf8.ValidString(text) || len(validation.IsDNS1123Subdomain(host)) > 0 {
 		shown, _, _ := strings.Cut(text, "?") // A link's query is a secret.
-		return "", fmt.Errorf("invalid DNS name %.100q: use a name without a wildcard, a port or a path, such as app.example.net", shown)
+		return "", fmt.Errorf("invalid DNS name %.100q: use letters, digits and hyphens between single dots, as in app.example.net, and leave out any port or path", shown)
 	}
 	return host, nil
 }

@@ -46,6 +46,9 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.accessGiven = cmd.Flags().Changed("public")
 			o.asLocalhostGiven = cmd.Flags().Changed("as-localhost")
+			if cmd.Flags().Changed("host") && len(o.hosts) == 0 && o.remove {
+				return usage(cmd, "--host is empty: specify the name of the route to remove")
+			}
 			if err := o.parse(f, args); err != nil {
 				return usage(cmd, "%v", err)
 			}
@@ -86,7 +89,9 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 func (o *exposeOptions) parse(f *factory, args []string) (err error) {
 	if last := len(args) - 1; last == 2 || last == 1 && (!o.remove || strings.Trim(args[1], "0123456789") == "") {
 		port, err := strconv.ParseUint(args[last], 10, 16)
-		if err != nil || port == 0 {
+		if err != nil && len(o.hosts) > 0 && strings.Contains(args[last], ".") {
+			return fmt.Errorf("invalid port %q: for a second name, repeat --host", args[last])
+		} else if err != nil || port == 0 {
 			return fmt.Errorf("invalid port %q: specify the port on which the service listens in the guest, 1 to 65535", args[last])
 		}
 		o.port, args = int32(port), args[:last]
@@ -279,6 +284,8 @@ func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client, host 
 		switch {
 		case err != nil:
 			return nil, err
+		case len(routes) == 0 && host != "":
+			return nil, fmt.Errorf("no route matches %q: to list the routes, run kubectl infra expose", host)
 		case len(routes) == 0:
 			return nil, errors.New("no route matches: to list the routes, run kubectl infra expose")
 		case len(routes) > 1:

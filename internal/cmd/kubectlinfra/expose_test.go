@@ -66,6 +66,7 @@ func testExpose(t *testing.T, p plugin) {
 	for command, want := range map[string]string{
 		"web 9090": "already leads to port 8080", "web 65536": `invalid port "65536"`, "web back 80": `no contract "back"`, "absent 80": "not found: to see the names",
 		"web 80 --host a.example --host b.example/c": "invalid DNS name", "web --public": "requires a guest and a port", "web --host a.example": "specify the port",
+		"web --host= --remove": "--host is empty", "web 80 --host a.example b.example": "repeat --host",
 		"--remove": "requires a guest or --host", "web 9090 --remove": "no route matches", "web/front front 80": "already names a contract",
 	} {
 		p.refuses(t, want, "expose "+command)
@@ -246,7 +247,9 @@ func TestExposedPageOpens(t *testing.T) {
 
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
 	t.Cleanup(secure.Close)
-	p.refuses(t, "speaks only TLS", "expose web --host secure.localhost "+strings.TrimPrefix(secure.URL, "https://127.0.0.1:"))
+	r := p.do(t.Context(), "expose", "web", "--host", "secure.localhost", strings.TrimPrefix(secure.URL, "https://127.0.0.1:"))
+	require.Equal(t, 1, r.code)
+	require.Contains(t, r.err, "speaks only TLS")
 }
 
 func TestExposeSaysThatWorkspacesGetNoRoutes(t *testing.T) {
