@@ -306,6 +306,11 @@ func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult)
 	if result.Warning != "" {
 		message += "; " + result.Warning
 	}
+	p.memory.afterCheck = ""
+	if ordinary := p.task == taskScheduledBackup || p.task == taskRequestedBackup; ordinary && status == metav1.ConditionTrue && p.repo.NeedsCheck() {
+		p.memory.afterCheck = message
+		status, reason, message = metav1.ConditionFalse, v1alpha1.ReasonRepositoryDamaged, "the storage has a missing or corrupt file, and has not passed a check since; "+message
+	}
 	p.set(v1alpha1.ConditionBackedUp, status, reason, message)
 }
 

@@ -85,6 +85,8 @@ type memory struct {
 	sizeBefore int64
 	// damage describes the damage that the last maintenance left in the repository.
 	damage string
+	// afterCheck is the message of a successful backup that has met damage. It is reported when a check has passed.
+	afterCheck string
 	// unmarked is true if only a query may have seen that damage, so that the repository has no record of it.
 	unmarked bool
 	// repairOwed is true from the discovery of damage until the next backup, which sends the lost data again.

@@ -116,6 +116,10 @@ func (p *pass) maintain(ctx context.Context) error {
 	default:
 		// If backups are failing, the repository may need the prune that a hold or a move has prevented.
 		m.maintenanceOwed, m.damage, m.unmarked = !pruned && m.failures > 0, "", false
+		if m.afterCheck != "" && compute.Reason(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged {
+			p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonBackedUp, m.afterCheck)
+		}
+		m.afterCheck = ""
 	}
 	return nil
 }

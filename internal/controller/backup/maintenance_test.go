@@ -186,3 +186,23 @@ func TestDamageThatARehearsalFindsIsReportedAndRepaired(t *testing.T) {
 		})
 	}
 }
+
+// The fault prevents the check after the backup.
+func TestABackupThatHasMetDamageIsNoSuccessBeforeACheck(t *testing.T) {
+	w := newWorld(t)
+	w.serve("a", "rows")
+	require.NoError(t, w.files.Save(t.Context(), repositoryName+"/keys/"+strings.Repeat("0", 64), nil))
+	var stored atomic.Bool
+	w.files.SetFault(func(op teststorage.Op, name string) error {
+		if op == teststorage.OpSave && strings.Contains(name, "/snapshots/") {
+			stored.Store(true)
+		}
+		if op == teststorage.OpSave && strings.Contains(name, "/locks/") && stored.Load() {
+			return storage.ErrUnavailable
+		}
+		return nil
+	})
+	w.change("a", annotate(v1alpha1.AnnotationBackup, "now"))
+	require.NotEmpty(t, w.data("a").LastRequest.BackupID)
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
+}
