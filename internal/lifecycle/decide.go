@@ -175,7 +175,6 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 		s.syncChecks(&r)
 		s.syncData(&r)
 		s.describeSuccessor(&r)
-		s.nameGuest(r.move)
 		s.syncPower(&r)
 		s.storeBaselines(&r)
 		if s.entry == nil && r.entry != nil {

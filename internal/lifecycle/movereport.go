@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -11,8 +10,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
-
-const messageStartFirst = "a stopped guest cannot be backed up; run `kubectl infra start` to let the move proceed"
 
 // moveSteps numbers the steps of a move for users.
 var moveSteps = map[string]int{
@@ -37,24 +34,22 @@ func blockedMove(message string) *moveReport {
 	return &moveReport{reason: v1alpha1.ReasonMoveBlocked, message: message}
 }
 
-func failedMove(why string) *moveReport {
-	return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "both guests are kept and neither serves; run `kubectl infra move --abort` to continue with the old guest, " +
+func (s step) failedMove(why string) *moveReport {
+	return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "both guests are kept and neither serves; run " + s.command("move", "--abort") + " to continue with the old guest, " +
 		"which lacks the new guest's writes. The new guest failed: " + cmp.Or(why, "it was fenced or released")}
 }
 
-// unnamedCommand matches the commands in the messages of a move.
-var unnamedCommand = regexp.MustCompile("(`kubectl infra (?:move|start|backup))( --|`)")
-
-// nameGuest adds the guest to the commands of a report, which can be nil, so that a user can paste them.
-func (s step) nameGuest(m *moveReport) {
-	if m == nil {
-		return
-	}
+// command returns a command of the plugin for the step's guest, which a user can paste.
+func (s step) command(verb string, flags ...string) string {
 	name := s.Deployment.Name
 	if s.Deployment.Kind != KindInfra {
 		name = v1alpha1.ShortNameEphemeralInfra + "/" + name
 	}
-	m.message = unnamedCommand.ReplaceAllString(m.message, "${1} "+name+" "+s.name+"${2}")
+	return "`" + strings.Join(append([]string{"kubectl infra", verb, name, s.name}, flags...), " ") + "`"
+}
+
+func (s step) blockedByStop() *moveReport {
+	return blockedMove("a stopped guest cannot be backed up; run " + s.command("start") + " to let the move proceed")
 }
 
 // describeMove returns what the status shows for a state. It returns nil if there is no move to show.
@@ -84,7 +79,7 @@ func (s step) describeMove(r *result, state moveState) *moveReport {
 		return moveAt(v1alpha1.ReasonStarting, "the new guest has the data")
 	case moveStarting:
 		if unmet := s.unmetChecks(next); unmet != nil && compute.Configured(next) {
-			return moveAt(v1alpha1.ReasonStarting, "waiting for the checks of the new guest (`kubectl infra move --abort` returns to the old one): "+unmet.Message)
+			return moveAt(v1alpha1.ReasonStarting, "waiting for the checks of the new guest ("+s.command("move", "--abort")+" returns to the old one): "+unmet.Message)
 		}
 		return moveAt(v1alpha1.ReasonStarting, "waiting for the user data of the new guest"+dataProblem(next, v1alpha1.ConditionConfigured))
 	case moveReadingBack, moveEndingFirst:
@@ -98,28 +93,28 @@ func (s step) describeDetour(r *result, state moveState) *moveReport {
 	old, next := r.current, r.replacement
 	switch state {
 	case moveHostFull:
-		return moveAt(v1alpha1.ReasonWaitingForHost, "no host has bid for a second guest; if the host is full, `kubectl infra move --stop-first` ends the old guest first"+progressOf(next))
+		return moveAt(v1alpha1.ReasonWaitingForHost, "no host has bid for a second guest; if the host is full, "+s.command("move", "--stop-first")+" ends the old guest first"+progressOf(next))
 	case movePathMissing:
-		return blockedMove(fmt.Sprintf("the old guest does not have %.300q, so the directory that you meant may not move; correct data.paths, or create the directory and run `kubectl infra backup`",
-			strings.Join(compute.Data(old).MissingPaths, ", ")))
+		return blockedMove(fmt.Sprintf("the old guest does not have %.300q, so the directory that you meant may not move; correct data.paths, or create the directory and run %s",
+			strings.Join(compute.Data(old).MissingPaths, ", "), s.command("backup")))
 	case moveHalting:
-		return moveAt(v1alpha1.ReasonFinalBackup, "the old guest did not stop its processes, so its host is asked to stop it; to continue although it may still serve, run `kubectl infra move --force`")
+		return moveAt(v1alpha1.ReasonFinalBackup, "the old guest did not stop its processes, so its host is asked to stop it; to continue although it may still serve, run "+s.command("move", "--force"))
 	case moveRollbackUnsafe:
-		return blockedMove("the old guest has no final backup, and its host keeps no disk; to discard its last changes, run `kubectl infra move --force`; to keep the guest, use --abort" +
+		return blockedMove("the old guest has no final backup, and its host keeps no disk; to discard its last changes, run " + s.command("move", "--force") + "; to keep the guest, use --abort" +
 			dataProblem(old, v1alpha1.ConditionBackedUp))
 	case moveAbortUnsafe:
-		return blockedMove("the new guest has no final backup, and its host keeps no disk; to discard its writes, run `kubectl infra move --abort --force`" + dataProblem(next, v1alpha1.ConditionBackedUp))
+		return blockedMove("the new guest has no final backup, and its host keeps no disk; to discard its writes, run " + s.command("move", "--abort", "--force") + dataProblem(next, v1alpha1.ConditionBackedUp))
 	case moveAwaitingEnd:
 		return &moveReport{proceeds: next != nil && !Finished(next), reason: v1alpha1.ReasonAborting,
-			message: "the old guest stays fenced until the end of the new guest is confirmed; to continue although both may serve, run `kubectl infra move --abort --force`"}
+			message: "the old guest stays fenced until the end of the new guest is confirmed; to continue although both may serve, run " + s.command("move", "--abort", "--force")}
 	case moveGuestStopped:
-		return blockedMove(messageStartFirst)
+		return s.blockedByStop()
 	case movePaused:
-		return blockedMove(s.pausedMessage() + afterPause(next))
+		return blockedMove(s.pausedMessage() + s.afterPause(next))
 	case moveFailed:
-		return failedMove(promotedFailure(next))
+		return s.failedMove(promotedFailure(next))
 	case moveGuestDeleted:
-		return failedMove("its ComputeContract was deleted, so the abort requires --force")
+		return s.failedMove("its ComputeContract was deleted, so the abort requires --force")
 	case moveSavingNewGuest, moveAborting, moveResuming:
 		return &moveReport{proceeds: true, reason: v1alpha1.ReasonAborting, message: "the new guest is being stopped, and the old guest continues after that"}
 	case moveRetrying:
@@ -149,12 +144,12 @@ func (s step) pausedMessage() string {
 }
 
 // afterPause describes how a paused move continues, in the form "; text".
-func afterPause(next *v1alpha1.ComputeContract) string {
+func (s step) afterPause(next *v1alpha1.ComputeContract) string {
 	switch {
 	case next == nil || compute.Departing(next):
 		return ""
 	case compute.Role(next) == v1alpha1.DataStandby:
-		return "; the move continues afterwards, unless you run `kubectl infra move --abort`"
+		return "; the move continues afterwards, unless you run " + s.command("move", "--abort")
 	}
 	return "; the old guest is released afterwards"
 }

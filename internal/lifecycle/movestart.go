@@ -120,7 +120,7 @@ func (s step) readyToMove(r *result) bool {
 	case s.readyToRollBack(old):
 		return true
 	case s.stopped(old):
-		r.move = blockedMove(messageStartFirst)
+		r.move = s.blockedByStop()
 	case !s.sameData(old) || !compute.Claimed(old) || !unfenced(old):
 		r.move = moveAt(v1alpha1.ReasonWaitingForHost, "waiting until the old guest can be backed up"+dataProblem(old, v1alpha1.ConditionBackedUp))
 	default:

@@ -75,7 +75,7 @@ func (s step) describeSuccessor(r *result) {
 	if r.data.Previous == nil || r.move != nil {
 		return
 	}
-	const ended = "the old guest was ended first (`kubectl infra move --abort` requests it again); "
+	ended := "the old guest was ended first (" + s.command("move", "--abort") + " requests it again); "
 	switch next := r.current; {
 	case next == nil:
 		r.move = moveAt(v1alpha1.ReasonRestoring, ended+"waiting for the new guest")
