@@ -97,6 +97,31 @@ func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.Awar
 	return err
 }
 
+// servicesTimeout is how long a command waits for the services of a project whose guest has started.
+const servicesTimeout = 5 * time.Minute
+
+// AwaitServices waits until the checks of a project's running guest have a result. It returns a warning unless they pass.
+// That is no error, because the guest has started as requested.
+func (c *Client) AwaitServices(ctx context.Context, name string) (warning string) {
+	ctx, cancel := context.WithTimeout(ctx, servicesTimeout)
+	defer cancel()
+	warning = "the state of the project's services is unknown: see kubectl infra status"
+	_ = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+		cc, err := c.ComputeContract(ctx, name)
+		if err != nil {
+			return false, err
+		}
+		health := compute.Health(cc)
+		if health == nil || health.Status == metav1.ConditionTrue || cc.Spec.PowerState == v1alpha1.PowerStopped {
+			warning = ""
+			return true, nil
+		}
+		warning = "the project's services do not work yet: " + printable.Line(health.Message)
+		return health.Status == metav1.ConditionFalse || compute.Departing(cc), nil
+	})
+	return warning
+}
+
 // SkipStopBackup lets a guest stop without a backup. It waits until the ComputeContract has the request,
 // because the instruction applies only to that request.
 func (c *Client) SkipStopBackup(ctx context.Context, name string) error {

@@ -258,7 +258,14 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 	if err := u.awaitGuest(ctx, name); err != nil {
 		return err
 	}
-	if d, err := u.client.Deployment(ctx, u.Target); err == nil && d.HasData(u.Contract) {
+	d, err := u.client.Deployment(ctx, u.Target)
+	if err == nil && d.IsProject() {
+		fmt.Fprintln(u.Messages, "Waiting for the project's services")
+		if warning := u.client.AwaitServices(ctx, name); warning != "" {
+			fmt.Fprintln(u.Messages, "Warning: "+warning)
+		}
+	}
+	if err == nil && d.HasData(u.Contract) {
 		fmt.Fprintf(u.Messages, "Warning: the guest has the files of its kept disk, and no backup was restored. If another guest has had the contract since, "+
 			"backups are refused until you run: kubectl infra backup %s %s --claim\n", u.Target.Arg(), u.Contract)
 	}

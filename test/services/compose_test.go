@@ -178,6 +178,7 @@ func TestCompose(t *testing.T) {
 	p.client.verify(t, p.guest.UID)
 	require.Contains(t, p.Do(t, "", "infra", "delete", p.name).Err, "kubectl delete secret miniflux-compose")
 	p.infra(t, "undelete")
+	p.ssh(t, "infra-compose check")
 	p.awaitGuest(t)
 	require.Contains(t, p.deploy(t), "miniflux unchanged")
 	p.client.verify(t, p.guest.UID)
@@ -250,6 +251,7 @@ func (p *project) reboot(t testing.TB) {
 	const started = "stat -c %Y /proc/1"
 	before := p.ssh(t, started)
 	p.infra(t, "restart")
+	p.ssh(t, "infra-compose check")
 	require.NotEqual(t, before, p.ssh(t, started))
 }
 

@@ -17,14 +17,21 @@ import (
 // newPower returns the command for a verb that changes the power state of guests.
 func newPower(f *factory, s Streams, v verb) *cobra.Command {
 	block, skipBackup, timeout := true, false, 10*time.Minute
-	follow := func(ctx context.Context, c *client.Client, computeContract string, contract *v1alpha1.Contract) error {
+	follow := func(ctx context.Context, c *client.Client, d *client.Deployment, computeContract string, contract *v1alpha1.Contract) error {
 		if skipBackup {
 			if err := c.SkipStopBackup(ctx, computeContract); err != nil || !block {
 				return err
 			}
 		}
 		warn := func(message string) { fmt.Fprintf(s.Err, "Warning: contract %s: %s\n", contract.Name, message) }
-		return c.AwaitPower(ctx, computeContract, contract.Power(), warn)
+		err := c.AwaitPower(ctx, computeContract, contract.Power(), warn)
+		if err == nil && d.IsProject() && contract.PowerState != v1alpha1.PowerStopped {
+			fmt.Fprintln(s.Err, "Waiting for the project's services")
+			if warning := c.AwaitServices(ctx, computeContract); warning != "" {
+				warn(warning)
+			}
+		}
+		return err
 	}
 	m := &contractCommand{verb: v, Streams: s, await: func(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
 		if !block && !skipBackup {
@@ -44,7 +51,7 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed; to get a guest, run kubectl infra request %s %[1]s; "+
 					"to bring an ended guest back, run kubectl infra undelete %[2]s %[1]s\n", contract.Name, d.Arg())
 			default:
-				if err := follow(ctx, c, d.Status.Requests[request].ComputeContract, contract); err != nil {
+				if err := follow(ctx, c, d, d.Status.Requests[request].ComputeContract, contract); err != nil {
 					errs = append(errs, fmt.Errorf("the change is saved for all selected contracts, but contract %s was not %s: %w", contract.Name, v.done, cmp.Or(ended, err)))
 				}
 			}
