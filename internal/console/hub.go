@@ -83,10 +83,10 @@ type hub struct {
 	// keys contains the keys of the rows for each deployment name.
 	keys map[string][]string
 	rows map[string]GuestRow
-	// problems was computed at problemsAt. problemsDirty is true if an object has changed since then.
-	problems      []Problem
-	problemsAt    time.Time
-	problemsDirty bool
+	// problems and notes were computed at problemsAt. problemsDirty is true if an object has changed since then.
+	problems, notes []Problem
+	problemsAt      time.Time
+	problemsDirty   bool
 	// status and hosting are replaced, and never modified.
 	status      *Status
 	hosting     *Hosting

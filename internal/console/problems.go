@@ -26,21 +26,27 @@ func callout(key, title, message, command string) Problem {
 func (h *hub) updateProblems(tick bool) {
 	now := h.Clock.Now()
 	if tick && h.problemsDirty || awake.Elapsed(h.problemsAt, now) >= problemInterval {
-		h.problems, h.problemsAt, h.problemsDirty = h.newProblems(now), now, false
+		w := h.workspace()
+		h.problems, h.notes = h.callouts(problem.List(w, now)), h.callouts(problem.Notes(w, now))
+		h.problemsAt, h.problemsDirty = now, false
 		h.hostingDirty = true // The ages of hosted guests also change with time alone.
 	}
 }
 
-func (h *hub) newProblems(now time.Time) (shown []Problem) {
+func (h *hub) workspace() *problem.Workspace {
 	w := problem.NewWorkspace()
 	w.Deployments, w.Contracts = slices.Collect(maps.Values(h.deployments)), h.contracts
 	w.Repos, w.Offers, w.Hosted = values(h.repos), values(h.offers), values(h.hosted)
 	for k, source := range h.sources {
 		w.AddError(k, source.err)
 	}
-	for _, p := range problem.List(w, now) {
+	return w
+}
+
+func (h *hub) callouts(problems []problem.Problem) (shown []Problem) {
+	for _, p := range problems {
 		if len(shown) == maxProblems {
-			return append(shown, callout("more", "There are more problems", "This command lists all of them.", h.command("status")))
+			return append(shown, callout("more/"+string(p.Severity), "There are more problems", "This command lists all of them.", h.command("status")))
 		}
 		entry := callout(p.Key(), p.Title(), p.Message, strings.Join(p.CommandLines(h.Program, h.Flags), " && "))
 		entry.Critical, entry.Remedy = p.Severity == problem.Critical, p.Remedy+"."

@@ -45,7 +45,7 @@ type Status struct {
 	// Denied has a sentence for each kind that the user may not list. The table may then be incomplete.
 	Denied   []string  `json:"denied,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
-	// Notes describes drains and kept disks. The user has asked for them, so they are no problems.
+	// Notes describes what is no problem, such as drains, kept disks and newer images.
 	Notes []Problem `json:"notes,omitempty"`
 	// HasTerminal is false if this build lacks xterm.js.
 	HasTerminal bool `json:"hasTerminal"`

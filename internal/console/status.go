@@ -48,7 +48,7 @@ func (h *hub) newStatus() *Status {
 		}
 	}
 	s.Account = text(strings.Join(accounts, ", "))
-	s.Problems, s.Notes = h.problems, append(h.drainNotes(), h.keptNotes()...)
+	s.Problems, s.Notes = h.problems, slices.Concat(h.notes, h.drainNotes(), h.keptNotes())
 	return s
 }
 

@@ -16,6 +16,7 @@ func TestOnlyAnInstallationWithoutGuestsSuggestsARecovery(t *testing.T) {
 	require.False(t, w.GuestsAreElsewhere())
 	clear(w.Contracts)
 	require.True(t, w.GuestsAreElsewhere())
+	require.Equal(t, []string{"recover"}, Notes(w, now)[0].Command)
 	w.Repos[0].Status.Conditions = nil
 	require.False(t, w.GuestsAreElsewhere())
 }

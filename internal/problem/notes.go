@@ -5,11 +5,23 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/fault"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // Note is the severity of what is worth knowing, but is no problem.
 const Note Severity = "note"
+
+// accounts is the subject of a note about the whole installation.
+var accounts = Subject{Object: view.AtprotoRepos.Resource, Kind: view.AtprotoRepos.Name}
+
+// KeyNotExported is the note for backups whose recovery key only the installation has.
+func KeyNotExported() Problem {
+	return Problem{
+		Subject: accounts, Reason: "RecoveryKeyNotExported", Severity: Note, Message: "only this installation has its recovery key, without which nobody can read the backups",
+		Remedy: "Save the key in a password manager", Command: []string{"recovery-key", "export"},
+	}
+}
 
 var noteRules = []rule{
 	{condition: fault.ConditionProjectUpdated, status: isUnknown, lasts: fault.WatchPatience, severity: Note,
@@ -20,8 +32,14 @@ var noteRules = []rule{
 	{condition: fault.ConditionRestartRequired, status: isTrue, severity: Note, remedy: "Restart the guest", command: "restart NAME"},
 }
 
-// Notes returns what only the status commands show. A note changes no exit code, and is never notified.
+// Notes returns what only the status commands and the console show. A note changes no exit code, and is never notified.
 func Notes(w *Workspace, now time.Time) (notes []Problem) {
+	if w.GuestsAreElsewhere() {
+		notes = append(notes, Problem{
+			Subject: accounts, Reason: "GuestsElsewhere", Severity: Note, Message: "your guests belong to another installation, so their health is unknown here",
+			Remedy: "If that installation was lost, recover its guests", Command: []string{"recover"},
+		})
+	}
 	for _, d := range w.Deployments {
 		for _, g := range d.Guests(w.Contracts) {
 			if g.Current == nil || compute.Departing(g.Current) || compute.StoppedOrStopping(g.Current) {

@@ -120,8 +120,8 @@ func (r *deployRun) checkHosts(ctx context.Context, contract *v1alpha1.Contract)
 	if err != nil || len(listed) == 0 || slices.ContainsFunc(listed, func(l client.ListedOffer) bool { return !l.Offer.OnlyProcesses }) {
 		return nil //nolint:nilerr // as above
 	}
-	return fmt.Errorf("%s offers only local guests, which cannot run Docker: start that host with --guests=container, as docs/one-machine.md "+
-		"describes, or name another host with --bidder", listed[0].Name)
+	return fmt.Errorf("%s offers only local guests, which cannot run Docker: start a development server with --guests=container, "+
+		"or name another host with --bidder", listed[0].Name)
 }
 
 // preview prints the result of a dry run.

@@ -118,15 +118,16 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 	}
 	problems := o.selected(w, subjects)
 	o.notes = slices.DeleteFunc(problem.Notes(w, o.Clock.Now()), func(p problem.Problem) bool { return len(subjects) > 0 && !slices.ContainsFunc(subjects, p.Concerns) })
-	if contracts, err := f.contracts(c); err == nil && o.output == "" && contracts.BackupsLackSavedKey(ctx, w) {
-		fmt.Fprintln(o.Err, "Warning: "+client.ExportKeyAdvice)
+	if contracts, err := f.contracts(c); err == nil && contracts.BackupsLackSavedKey(ctx, w) {
+		if o.output == "" {
+			fmt.Fprintln(o.Err, "Warning: "+client.ExportKeyAdvice)
+		} else {
+			o.notes = append(o.notes, problem.KeyNotExported())
+		}
 	}
 	if len(problems) == 0 && o.output == "" {
 		for _, line := range w.InTransition(subjects) {
 			fmt.Fprintln(o.Err, line)
-		}
-		if w.GuestsAreElsewhere() {
-			fmt.Fprintln(o.Err, "Warning: your guests belong to another installation, so their health is unknown here. If it was lost, run: kubectl infra recover")
 		}
 	}
 	return problems, nil
