@@ -83,7 +83,7 @@ func TestPublicListeners(t *testing.T) {
 }
 
 func TestStreamsOfOneConnectionEndSeparately(t *testing.T) {
-	w, visitor := startPublic(t, func(g *Gateway) { g.limits.BufferMiB, g.limits.StallTimeout = proxy.WindowMiB+1, time.Hour })
+	w, visitor := startPublic(t, func(g *Gateway) { g.limits.BufferMiB, g.limits.StallTimeout = 2*proxy.WindowMiB, time.Hour })
 	conn, err := (&http.Transport{TLSClientConfig: visitor, ForceAttemptHTTP2: true}).NewClientConn(t.Context(), "https", w.gateway.public.Secure.Addr().String())
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })

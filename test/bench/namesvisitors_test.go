@@ -68,7 +68,7 @@ func gallery(b *testing.B, port, firstPath string) measure.Side {
 	}
 }
 
-// slowVisitors starts about three times as many downloads as the budget holds, reads none of them, and measures the live heap.
+// slowVisitors starts about four times as many downloads as the budget holds, reads none of them, and measures the live heap.
 func (s *site) slowVisitors(b *testing.B, g *testhttps.Gateway, version int) measure.Row {
 	b.Helper()
 	heap := func() int64 {
@@ -94,11 +94,11 @@ func (s *site) slowVisitors(b *testing.B, g *testhttps.Gateway, version int) mea
 	}
 	s.awaitStall()
 	grown := heap() - before
-	// docs/reference/gateway.md allows 200 KiB for each request besides the budget.
-	const allowed = proxy.DefaultBufferMiB<<20 + slowDownloads*200<<10
+	// docs/reference/gateway.md allows 200 KiB for each open request besides the budget.
+	const allowed = proxy.DefaultBufferMiB<<20 + proxy.DefaultBufferMiB/proxy.WindowMiB*200<<10
 	row := measure.Row{
 		What: fmt.Sprintf("Memory with %d slow visitors over HTTP/%d", slowDownloads, version), Ours: fmt.Sprintf("%d MiB", grown>>20),
-		Theirs: fmt.Sprintf("the budget and 200 KiB for each request: %d MiB", allowed>>20), Ratio: float64(grown) / allowed, Goal: "≤ 1", Where: "the windows of SSH channels",
+		Theirs: fmt.Sprintf("the budget and 200 KiB for each open request: %d MiB", allowed>>20), Ratio: float64(grown) / allowed, Goal: "≤ 1", Where: "the windows of SSH channels",
 	}
 	row.Log(b)
 	return row

@@ -8,6 +8,8 @@ import (
 
 const (
 	windowBytes = WindowMiB << 20
+	// usableMiB is the part of each MiB of the budget that charges may take. Go allocates 40 KiB for an SSH packet of 32 KiB.
+	usableMiB = 768 << 10
 	// blockedAfter is the time after which a transfer counts as blocked.
 	blockedAfter = 25 * time.Millisecond
 	// never is the timeout of a transfer that may stay blocked while the budget allows it.
@@ -49,7 +51,7 @@ func (s *Server) charge(c *charge) *list.Element {
 	defer s.mu.Unlock()
 	entry := s.blocked.PushBack(c)
 	s.charged += c.bytes
-	for s.blocked.Len() > 1 && (s.charged > int64(s.BufferMiB)<<20 || s.blocked.Len() > s.MaxWaiting) {
+	for s.blocked.Len() > 1 && (s.charged > int64(s.BufferMiB)*usableMiB || s.blocked.Len() > s.MaxWaiting) {
 		close(s.remove(s.blocked.Front()).evicted)
 	}
 	return entry

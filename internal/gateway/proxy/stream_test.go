@@ -72,11 +72,11 @@ func serveBytes(w http.ResponseWriter, r *http.Request) {
 	_ = response.Body.Close()
 }
 
-// inBubble has a budget of 5 MiB. The visitor buffers window bytes of each response.
+// inBubble has a budget for two windows. The visitor buffers window bytes of each response.
 func inBubble(t *testing.T, window int, test func(*bubble)) {
 	synctest.Test(t, func(t *testing.T) {
 		b, front := &bubble{T: t, server: NewServer(t.Context(), http.HandlerFunc(serveBytes))}, make(pipes)
-		b.server.BufferMiB, b.server.Protocols = 5, new(http.Protocols)
+		b.server.BufferMiB, b.server.Protocols = 6, new(http.Protocols)
 		b.server.Protocols.SetUnencryptedHTTP2(true)
 		go b.server.Serve(front) //nolint:errcheck // it ends with Close
 		t.Cleanup(func() {
