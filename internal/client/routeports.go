@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/guest/client/httpprobe"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -48,7 +48,7 @@ func speaksOnlyTLS(ctx context.Context, dial guestclient.PortDialer, r v1alpha1.
 	if err != nil {
 		return false
 	}
-	if status := proxy.Probe(ctx, conn, "HEAD "+proxy.ProbePath+" HTTP/1.1", r.Host); status != 0 && status != http.StatusBadRequest {
+	if status := httpprobe.Send(ctx, conn, "HEAD "+httpprobe.Path+" HTTP/1.1", r.Host); status != 0 && status != http.StatusBadRequest {
 		return false
 	}
 	if conn, err = dial(ctx, int(r.Port)); err != nil {

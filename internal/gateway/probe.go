@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	"socialweb.computer/infra-apiserver/internal/guest/client/httpprobe"
 )
 
 // probeInterval is the shortest pause between two attempts of a probe, and probeTimeout limits each of them.
@@ -19,7 +19,7 @@ type probe struct {
 // probes avoids the pages of a service, which can be slow. The second request is invalid, so an HTTP server refuses it
 // itself, even if its application drops or delays every unknown path.
 var probes = []probe{
-	{0, "HEAD " + proxy.ProbePath + " HTTP/1.1"},
+	{0, "HEAD " + httpprobe.Path + " HTTP/1.1"},
 	{time.Second / 4, "OPTIONS * HTTP/1.1\r\nContent-Length: none"},
 }
 
@@ -58,5 +58,5 @@ func (g *guest) answers(ctx context.Context, k serviceKey, o *outage, p probe) b
 		o.refused.Store(true)
 		return false
 	}
-	return proxy.Probe(ctx, conn, p.request, k.host) != 0
+	return httpprobe.Send(ctx, conn, p.request, k.host) != 0
 }

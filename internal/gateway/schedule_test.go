@@ -97,7 +97,9 @@ func (s *schedule) request(r *rand.Rand, dir string) func(context.Context) error
 func (s *schedule) disturb(ctx context.Context, r *rand.Rand) {
 	for ctx.Err() == nil {
 		limited, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
-		assert.Error(s, s.request(r, []string{"/crash/", "/crash/", "/hang/"}[r.IntN(3)])(limited))
+		if s.request(r, []string{"/crash/", "/crash/", "/hang/"}[r.IntN(3)])(limited) == nil {
+			s.Error("a path that hangs or drops has answered")
+		}
 		cancel()
 	}
 }

@@ -1,4 +1,5 @@
-package proxy
+// Package httpprobe finds out whether a port of a guest answers HTTP, without requesting one of its pages.
+package httpprobe
 
 import (
 	"context"
@@ -7,11 +8,11 @@ import (
 	"net"
 )
 
-// ProbePath is a path that no service has, because the gateway never forwards it.
-const ProbePath = "/.infra/probe"
+// Path is a path that no service has, because the gateway never forwards it.
+const Path = "/.infra/probe"
 
-// Probe sends the first lines of a request, and closes the connection. It returns the status of the answer, or 0.
-func Probe(ctx context.Context, conn net.Conn, request, host string) (status int) {
+// Send sends the first lines of a request, and closes the connection. It returns the status of the answer, or 0.
+func Send(ctx context.Context, conn net.Conn, request, host string) (status int) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // SSH channels have no deadlines.
