@@ -67,6 +67,7 @@ func TestListsHaveMergeRules(t *testing.T) {
 		"AttemptUndelete.sshHostKeys":             "atomic",
 		"ContractAttempt.failedBidders":           "atomic",
 		"ComputeContractStatus.endpoints":         "map",
+		"ComputeContractStatus.closedPorts":       "set",
 		"ComputeContractStatus.sshHostKeys":       "atomic",
 		"ComputeContractSpec.ports":               "map",
 		"Contract.ports":                          "map",
