@@ -40,7 +40,7 @@ func (t *Tunnel) command(ctx context.Context) *exec.Cmd {
 	}
 	args = slices.Concat(args, t.Server.arguments(), []string{"kubectl-infra " + Command})
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), args[0], args[1:]...)
-	cmd.WaitDelay = 100 * time.Millisecond // A ProxyCommand or a ControlMaster can keep the standard error open.
+	cmd.WaitDelay = 5 * time.Second // A ProxyCommand or a ControlMaster can keep the standard error open.
 	return cmd
 }
 
@@ -80,12 +80,15 @@ func (t *Tunnel) login(ctx context.Context) (net.Conn, error) {
 		case <-exited:
 			return nil, t.explainExit(cmd.ProcessState.ExitCode(), messages.take())
 		case <-time.After(messageDelay):
-			fmt.Fprint(t.Messages, messages.take())
+			if t.Messages != nil {
+				fmt.Fprint(t.Messages, messages.take())
+			}
 		case <-limited.Done():
 			if conn.end(); cmd.Process.Signal(syscall.SIGTERM) != nil { // After SIGTERM, ssh restores the terminal.
 				_ = cmd.Process.Kill()
 			}
-			return nil, cmp.Or[error](ctx.Err(), &Error{StepSSH, t.Server, fmt.Sprintf("the login has not finished within %s; %s", loginTimeout, t.checkAdvice())})
+			message := fmt.Sprintf("the login has not finished within %s; %s\n%s", loginTimeout, t.checkAdvice(), messages.take())
+			return nil, cmp.Or[error](ctx.Err(), &Error{StepSSH, t.Server, strings.TrimSpace(message)})
 		}
 	}
 }

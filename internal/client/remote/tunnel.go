@@ -31,7 +31,7 @@ type Tunnel struct {
 // Options configures a Tunnel.
 type Options struct {
 	Server Address
-	// Messages receives what ssh prints during a slow login.
+	// Messages receives what ssh prints during a slow login. If it is nil, only the error of a failed login has that text.
 	Messages io.Writer
 	// Batch keeps ssh from asking questions.
 	Batch bool

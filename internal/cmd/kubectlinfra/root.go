@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/util/buildinfo"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
@@ -54,6 +55,9 @@ func Run(ctx context.Context, args []string, s Streams) int {
 	defer func() { _, _ = out.Flush(), errOut.Flush() }()
 	s.rawOut, s.rawErr, s.Out, s.Err = s.Out, s.Err, out, s.withCommandName(errOut)
 	s.server = &serverLogin{command: ctx, completing: len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)}
+	if prompt.IsTerminal(s.rawErr) && !s.server.completing {
+		s.server.messages = s.Err
+	}
 	defer s.server.close()
 	root := newRoot(s)
 	root.SetArgs(args)

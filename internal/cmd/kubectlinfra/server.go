@@ -27,15 +27,17 @@ type serverLogin struct {
 	command context.Context
 	// completing is true during shell completion, which must not ask questions.
 	completing bool
+	// messages is nil unless the standard error is a terminal. A script's output must not depend on how long a login takes.
+	messages io.Writer
 
 	once   sync.Once
 	tunnel *remote.Tunnel
 	err    error
 }
 
-func (l *serverLogin) open(server string, messages io.Writer) (*remote.Tunnel, error) {
+func (l *serverLogin) open(server string) (*remote.Tunnel, error) {
 	l.once.Do(func() {
-		o := remote.Options{Messages: messages, Batch: l.completing}
+		o := remote.Options{Messages: l.messages, Batch: l.completing}
 		if o.Server, l.err = remote.ParseAddress(server); l.err == nil {
 			l.tunnel, l.err = remote.Open(l.command, o)
 		}
@@ -77,7 +79,7 @@ func (f *factory) clientThrough(server string, overrides clientcmd.ConfigOverrid
 	if err != nil {
 		return nil, err
 	}
-	tunnel, err := f.server.open(server, f.warnings)
+	tunnel, err := f.server.open(server)
 	if err != nil {
 		return nil, err
 	}

@@ -100,6 +100,12 @@ func TestOneSSHAddressCarriesEverything(t *testing.T) {
 		require.False(t, slices.ContainsFunc(left.Items, func(e v1alpha1.EphemeralInfra) bool { return e.DeletionTimestamp == nil }))
 		require.EqualValues(t, 1, l.sshd.Connections.Swap(0))
 	})
+	t.Run("a slow login adds no output to a script", func(t *testing.T) {
+		l.setStart(t, noisyStart+"; /bin/sleep 4")
+		defer l.setStart(t, noisyStart)
+		require.Contains(t, l.run(t, "kubectl-infra list"), "web")
+		require.EqualValues(t, 1, l.sshd.Connections.Swap(0))
+	})
 	t.Run("a watch outlasts its connection", func(t *testing.T) {
 		_, await := l.start(t, "list --watch")
 		await("web")

@@ -90,7 +90,7 @@ func newSSHProxy(f *factory, s Streams) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			network, dial := "unix", new(net.Dialer).DialContext
 			if len(args) == 2 {
-				tunnel, err := f.server.open(args[1], s.Err)
+				tunnel, err := f.server.open(args[1])
 				if err != nil {
 					return err
 				}
