@@ -81,7 +81,7 @@ func (c proxiedConn) Write(p []byte) (int, error) {
 
 // listen serves at the same address again.
 func (s *restartable) listen(t *testing.T, address string) {
-	listener, err := net.Listen("tcp", address)
+	listener, err := testport.Relisten(address)
 	require.NoError(t, err)
 	s.Server = &httptest.Server{Listener: proxied{listener, s}, Config: &http.Server{Handler: s}}
 	s.Config.ConnState = func(conn net.Conn, state http.ConnState) {
@@ -169,6 +169,7 @@ func TestARequestThatFindsTheOutageIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
 	s.down.Store(false)
 	w.get(http.StatusOK, "HEAD "+host+"/", header, "Connection: close")
 	s.Close()
+	require.NoError(t, testport.Await(s.Listener.Addr().String()))
 	w.closeIdleConnections()
 	write := w.post("/write")
 	w.awaitHeld(1)
@@ -267,12 +268,15 @@ func TestHeldRequestsCountTowardTheLimit(t *testing.T) {
 func TestAWriteIsNotSentIntoAConnectionThatIsClosedAtOnce(t *testing.T) {
 	w, s := startRestartable(t, func(g *Gateway) {
 		patient(g)
-		g.settleTime = time.Second
+		g.settleTime = time.Hour // A busy machine can close the connection late.
 	})
 	s.refuses.Store(true)
 	w.closeIdleConnections()
 	write := w.post("/write")
 	w.awaitHeld(1)
+	w.gateway.mu.Lock()
+	w.gateway.settleTime = settleTime
+	w.gateway.mu.Unlock()
 	s.refuses.Store(false)
 	w.echoed(write)
 	require.EqualValues(t, 1, s.count("POST /write").Load())
@@ -334,7 +338,7 @@ func TestAWriteReachesAServiceThatDropsEvenTheProbes(t *testing.T) {
 func TestAWriteReachesAServiceThatServesOneConnectionAtATime(t *testing.T) {
 	w, s := startRestartable(t, patient)
 	s.Close()
-	listener, err := net.Listen("tcp", s.Listener.Addr().String())
+	listener, err := testport.Relisten(s.Listener.Addr().String())
 	require.NoError(t, err)
 	single := &httptest.Server{Listener: netutil.LimitListener(listener, 1), Config: &http.Server{Handler: s}}
 	single.Start()

@@ -84,7 +84,9 @@ func TestPublicListeners(t *testing.T) {
 
 func TestStreamsOfOneConnectionEndSeparately(t *testing.T) {
 	w, visitor := startPublic(t, func(g *Gateway) { g.limits.BufferMiB, g.limits.StallTimeout = 2*proxy.WindowMiB, time.Hour })
-	conn, err := (&http.Transport{TLSClientConfig: visitor, ForceAttemptHTTP2: true}).NewClientConn(t.Context(), "https", w.gateway.public.Secure.Addr().String())
+	// The small window blocks a download before it can block the socket.
+	transport := &http.Transport{TLSClientConfig: visitor, ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 16 << 10}}
+	conn, err := transport.NewClientConn(t.Context(), "https", w.gateway.public.Secure.Addr().String())
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	send := func(path string) reply {

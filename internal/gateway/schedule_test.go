@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -120,6 +121,7 @@ func (s *schedule) pause() { time.Sleep(time.Duration(s.random.Int64N(int64(firs
 // restart ends the service's process, so that its port refuses connections.
 func (s *schedule) restart() {
 	require.NoError(s, s.service.Config.Close())
+	require.NoError(s, testport.Await(s.service.Listener.Addr().String()))
 	time.Sleep(2 * firstTrial) // No connection for writes is left.
 	s.burst()
 	s.pause()

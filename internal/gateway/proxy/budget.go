@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"container/list"
+	"io"
 	"math"
 	"time"
 )
@@ -18,6 +19,8 @@ const (
 
 // charge is the share of a blocked transfer in the budget.
 type charge struct {
+	// owner is the socket or the stream. A stream can have several charges, and its reset frees them all.
+	owner io.Writer
 	bytes int64
 	// evicted is closed if the transfer must make room for others.
 	evicted chan struct{}
@@ -25,11 +28,11 @@ type charge struct {
 
 // watch charges bytes to the budget unless the returned function is called soon. If the transfer exceeds its timeout or
 // must make room, watch calls abort. The returned function closes abort's argument, and waits until abort has returned.
-func (s *Server) watch(bytes int64, timeout time.Duration, abort func(done <-chan struct{})) (finish func()) {
+func (s *Server) watch(owner io.Writer, bytes int64, timeout time.Duration, abort func(done <-chan struct{})) (finish func()) {
 	done, exited := make(chan struct{}), make(chan struct{})
 	timer := time.AfterFunc(blockedAfter, func() {
 		defer close(exited)
-		c := &charge{bytes, make(chan struct{})}
+		c := &charge{owner, bytes, make(chan struct{})}
 		defer s.refund(s.charge(c))
 		select {
 		case <-done:
@@ -51,10 +54,26 @@ func (s *Server) charge(c *charge) *list.Element {
 	defer s.mu.Unlock()
 	entry := s.blocked.PushBack(c)
 	s.charged += c.bytes
-	for s.blocked.Len() > 1 && (s.charged > int64(s.BufferMiB)*usableMiB || s.blocked.Len() > s.MaxWaiting) {
-		close(s.remove(s.blocked.Front()).evicted)
+	for s.charged > int64(s.BufferMiB)*usableMiB || s.blocked.Len() > s.MaxWaiting {
+		oldest := s.chargesOf(s.blocked.Front().Value.(*charge).owner)
+		if len(oldest) == s.blocked.Len() {
+			break
+		}
+		for _, e := range oldest {
+			close(s.remove(e).evicted)
+		}
 	}
 	return entry
+}
+
+// chargesOf returns the entries of one socket or stream. The caller holds the lock.
+func (s *Server) chargesOf(owner io.Writer) (entries []*list.Element) {
+	for e := s.blocked.Front(); e != nil; e = e.Next() {
+		if e.Value.(*charge).owner == owner {
+			entries = append(entries, e)
+		}
+	}
+	return entries
 }
 
 func (s *Server) refund(entry *list.Element) {

@@ -58,7 +58,7 @@ func (b *readAhead) add(data []byte, err error) bool {
 	b.err = cmp.Or(b.err, err)
 	b.changed.Broadcast()
 	for b.buffer.Len() > readAheadBytes-maxFrameBytes && b.err == nil {
-		finish := b.stream.socket.server.watch(windowBytes-readAheadBytes, never, b.stream.reset)
+		finish := b.stream.socket.server.watch(b.stream, windowBytes-readAheadBytes, never, b.stream.reset)
 		b.changed.Wait()
 		finish()
 	}

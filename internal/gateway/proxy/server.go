@@ -121,6 +121,8 @@ type visitorConn struct {
 	server *Server
 	// multiplexed is true for HTTP/2, whose streams have their own charges.
 	multiplexed atomic.Bool
+	// writing is true during a write.
+	writing atomic.Bool
 }
 
 func (c *visitorConn) Write(p []byte) (int, error) {
@@ -128,7 +130,9 @@ func (c *visitorConn) Write(p []byte) (int, error) {
 	if c.multiplexed.Load() {
 		bytes = multiplexedBytes
 	}
-	defer c.server.watch(bytes, c.server.StallTimeout, func(<-chan struct{}) { c.reset() })()
+	defer c.server.watch(c, bytes, c.server.StallTimeout, func(<-chan struct{}) { c.reset() })()
+	c.writing.Store(true)
+	defer c.writing.Store(false)
 	return c.Conn.Write(p)
 }
 

@@ -71,7 +71,7 @@ func (s *stream) watchWrite(length int) (finish func()) {
 	if s.readsAhead {
 		bytes = readAheadBytes
 	}
-	return s.socket.server.watch(bytes, s.socket.server.StallTimeout, s.reset)
+	return s.socket.server.watch(s, bytes, s.socket.server.StallTimeout, s.reset)
 }
 
 func (s *stream) Write(p []byte) (int, error) {
@@ -92,11 +92,14 @@ func (s *stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 // reset ends the stream. That requires a write to the socket, so it ends the whole connection if the socket is blocked too.
 func (s *stream) reset(done <-chan struct{}) {
 	_ = http.NewResponseController(s.ResponseWriter).SetWriteDeadline(time.Unix(1, 0)) // It never fails.
-	select {
-	case <-done:
-	case <-time.After(resetGrace):
-		s.socket.reset()
+	for blocked := false; !blocked; blocked = s.socket.writing.Load() {
+		select {
+		case <-done:
+			return
+		case <-time.After(resetGrace):
+		}
 	}
+	s.socket.reset()
 }
 
 // unreadBody is the body of an HTTP/2 request. The server buffers it while the request is held or the guest is slow, so
@@ -137,6 +140,6 @@ func (b *unreadBody) update(read int64, waits bool) {
 	}
 	b.finish, b.remaining = nil, max(0, b.remaining-read)
 	if waits && b.remaining > 0 {
-		b.finish = b.stream.socket.server.watch(min(b.remaining, uploadWindow), never, b.stream.reset)
+		b.finish = b.stream.socket.server.watch(b.stream, min(b.remaining, uploadWindow), never, b.stream.reset)
 	}
 }

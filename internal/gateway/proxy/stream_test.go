@@ -178,3 +178,16 @@ func TestAHeldUploadIsChargedAndKeepsItsBody(t *testing.T) {
 		require.Equal(b, []int{3000000, 100}, []int{large(), small()})
 	})
 }
+
+// Two downloads block at the same time, so the charges for their writes and for their windows alternate.
+func TestTheBudgetEvictsOnlyAsManyStreamsAsNecessary(t *testing.T) {
+	s := NewServer(t.Context(), nil)
+	s.BufferMiB = 2 * WindowMiB
+	first, second := &stream{}, &stream{}
+	for _, bytes := range []int64{readAheadBytes, windowBytes - readAheadBytes} {
+		s.charge(&charge{first, bytes, make(chan struct{})})
+		s.charge(&charge{second, bytes, make(chan struct{})})
+	}
+	require.Empty(t, s.chargesOf(first))
+	require.Len(t, s.chargesOf(second), 2)
+}
