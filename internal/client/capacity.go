@@ -98,9 +98,14 @@ const systemBytes = 1 << 30
 
 // CheckDisk returns an error if new guests with the given bytes of data would fill the disks of an offer's hosts.
 func CheckDisk(o *hostingv1.ComputeOffer, data ...int64) error {
-	var free, needed int64
+	var disks []int64
 	for _, q := range o.Status.FreeStorage {
-		free += q.Value()
+		disks = append(disks, q.Value())
+	}
+	slices.Sort(disks)
+	var free, needed int64
+	for _, bytes := range disks[max(0, len(disks)-len(data)):] { // A guest uses only one host.
+		free += bytes
 	}
 	for _, bytes := range data {
 		needed += systemBytes + bytes

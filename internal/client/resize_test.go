@@ -27,7 +27,7 @@ func TestACopyThatWouldFillTheOwnDiskIsRefused(t *testing.T) {
 	o := &hostingv1.ComputeOffer{}
 	offer, contract := HostOffer{object: o, Used: hostingv1.OfferedCapacity{Guests: new(int32(3))}}, &v1alpha1.Contract{}
 	require.NoError(t, offer.checkCopy(contract, 20<<30, false), "an earlier host reports no free space")
-	o.Status.FreeStorage = map[string]resource.Quantity{"server": resource.MustParse("10Gi")}
+	o.Status.FreeStorage = map[string]resource.Quantity{"server": resource.MustParse("10Gi"), "other": resource.MustParse("9Gi")}
 	require.NoError(t, offer.checkCopy(contract, 9<<30, false))
 	require.ErrorContains(t, offer.checkCopy(contract, 10<<30, true), "--capacity guests=3")
 	o.Spec.Capacity = &hostingv1.OfferedCapacity{Guests: new(int32(3))}
