@@ -92,3 +92,15 @@ func (k *KeptDisk) LastUse(deployments []*Deployment) (name, contract string, kn
 	}
 	return "", "", false
 }
+
+// LastUseAmong is like LastUse, but also asks the other disks of the same contract. A tombstone names only the last
+// disk of a contract, and not those that a resize or a restore has left.
+func (k *KeptDisk) LastUseAmong(disks []KeptDisk, deployments []*Deployment) (name, contract string, known bool) {
+	name, contract, known = k.LastUse(deployments)
+	for i := 0; i < len(disks) && !known && k.Subject != nil; i++ {
+		if disks[i].For(k.Subject.Record, k.Subject.Contract) {
+			name, contract, known = disks[i].LastUse(deployments)
+		}
+	}
+	return name, contract, known
+}

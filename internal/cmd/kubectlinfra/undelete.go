@@ -110,7 +110,7 @@ func printKeptDisks(w io.Writer, now time.Time, disks []client.KeptDisk, deploym
 	rows := [][]string{{"AWARD", "NAME", "CONTRACT", "HOST", "SIZE", "CREATED", "ENDED", "KEPT UNTIL"}}
 	for i := range disks {
 		disk := &disks[i]
-		name, contract, known := disk.LastUse(deployments)
+		name, contract, known := disk.LastUseAmong(disks, deployments)
 		if !known {
 			name, contract = unknownCell, unknownCell
 		}
