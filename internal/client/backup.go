@@ -114,6 +114,9 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 			return nil, err
 		}
 	}
+	if err := o.allowDrop(ctx, p, token); err != nil {
+		return nil, err
+	}
 	if err := o.instruct(ctx, p.current, key, token); err != nil || !o.Wait || o.isDryRun() {
 		return nil, err
 	}
@@ -148,6 +151,17 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 		o.Warn("the backup is inconsistent, because files changed while it was taken and data.maxPauseSeconds is 0")
 	}
 	return &backup, nil
+}
+
+// allowDrop lets the request with the given token delete damaged backups, if the options say so.
+func (o *DataOptions) allowDrop(ctx context.Context, p *guestPair, token string) error {
+	if !o.DropDamaged {
+		return nil
+	}
+	if err := o.confirm(ctx, "After a new backup, this permanently deletes each backup of %s that lacks data, including its intact files.", p); err != nil {
+		return err
+	}
+	return o.instruct(ctx, p.current, annotation.DropDamagedBackups, token)
 }
 
 // checkBackup returns an error if the contract's guest cannot take a manual backup now.

@@ -94,6 +94,8 @@ type DataOptions struct {
 	// StopFirst lets a move end the old guest before the new one works. Force lets a rollback or an abort
 	// continue although the other guest may still serve, or has writes that nothing keeps.
 	StopFirst, Force bool
+	// DropDamaged lets a backup delete the earlier backups that lack data.
+	DropDamaged bool
 	// Ask offers a step that the user has not requested. It is nil if nobody can answer.
 	Ask func(consequences string) bool
 }

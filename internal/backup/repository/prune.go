@@ -70,6 +70,9 @@ func (p *pruner) run(ctx context.Context, policy Policy) error {
 			damaged = append(damaged, s.ID)
 		}
 	}
+	if policy.DropDamaged && len(damaged) > 0 && damaged[0] != kept[0].ID {
+		return p.dropDamaged(ctx, damaged, policy)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := p.flush(ctx); err != nil {
@@ -90,6 +93,18 @@ func (p *pruner) run(ctx context.Context, policy Policy) error {
 		return fmt.Errorf("%w: data is missing from %d of its backups, of which %s is the newest", ErrDamaged, len(damaged), damaged[0].Short())
 	}
 	return nil
+}
+
+// dropDamaged removes snapshots and starts over, because their blobs no longer count as used.
+func (p *pruner) dropDamaged(ctx context.Context, damaged []format.ID, policy Policy) error {
+	damaged = slices.DeleteFunc(damaged, func(id format.ID) bool { return slices.Contains(policy.Keep, id) })
+	if err := p.remove(ctx, snapshotsDir, damaged); err != nil {
+		return err
+	}
+	clear(p.used)
+	clear(p.damagedTrees)
+	p.blind, policy.DropDamaged = false, false
+	return p.run(ctx, policy)
 }
 
 // markUsed records the blobs of a tree and its descendants. It saves a blob again if only an unusable pack contains it.

@@ -17,6 +17,8 @@ type Policy struct {
 	Keep []format.ID
 	// Full means that backups fail for lack of space. The last 24 hours then end now, because the latest backup no longer advances.
 	Full bool
+	// DropDamaged also removes the snapshots that lack data, except those in Keep. It has no effect unless the newest one is intact.
+	DropDamaged bool
 }
 
 // Expired returns the snapshots that the policy does not keep. The list must be sorted as Repository.Snapshots sorts it.

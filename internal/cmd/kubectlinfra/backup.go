@@ -13,7 +13,7 @@ import (
 
 // newBackup returns `kubectl infra backup`.
 func newBackup(f *factory, s Streams) *cobra.Command {
-	m, claim := &dataCommand{Streams: s}, false
+	m, claim, dropDamaged := &dataCommand{Streams: s}, false, false
 	cmd := &cobra.Command{
 		Use:        "backup (NAME | TYPE/NAME) [CONTRACT]",
 		SuggestFor: []string{"snapshot"},
@@ -23,10 +23,13 @@ func newBackup(f *factory, s Streams) *cobra.Command {
 		Example: "  kubectl infra backup db\n  ID=$(kubectl infra backup web/front -o name)",
 	}
 	cmd.Flags().BoolVar(&claim, "claim", false, "Make this guest the owner of the contract's backups, after the reason Superseded or RepositoryMissing.")
+	cmd.Flags().BoolVar(&dropDamaged, "drop-damaged", false, "After the backup, delete the earlier backups that lack data. This ends the reason RepositoryDamaged.")
+	cmd.MarkFlagsMutuallyExclusive("claim", "drop-damaged")
 	return m.complete(cmd, f, func(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions) error {
 		if m.output != "" && (!m.wait || m.dryRun != dryRunNone) {
 			return usage(cmd, "--output prints the completed backup, so it cannot be combined with --wait=false or --dry-run")
 		}
+		o.DropDamaged = dropDamaged
 		backup, err := c.Backup(ctx, g, claim, o)
 		switch {
 		case err != nil:

@@ -29,7 +29,7 @@ type dataOperation func(ctx context.Context, c *client.Client, g client.Declared
 
 // complete adds the arguments, the shared flags and the operation to a command.
 func (m *dataCommand) complete(cmd *cobra.Command, f *factory, run dataOperation) *cobra.Command {
-	cmd.Long += "\n\nOn a terminal, the command asks before it replaces a guest or claims backups. Use --yes to skip the question. " +
+	cmd.Long += "\n\nOn a terminal, the command asks before it replaces a guest, or claims or deletes backups. Use --yes to skip the question. " +
 		"If you press Ctrl-C or --timeout expires, the operation continues."
 	cmd.ValidArgsFunction = f.completeContracts(client.Infras, client.EphemeralInfras)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

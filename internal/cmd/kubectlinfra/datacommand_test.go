@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -161,6 +162,7 @@ func testBackup(t *testing.T, p plugin) {
 	g := p.dataGuest(t, "manual")
 	require.Contains(t, p.run(t, "backup", g.name, "--dry-run"), "backup requested (dry run)")
 	require.Contains(t, p.typing(t, "n\n", "backup", g.name, "--claim").err, "canceled: nothing was changed")
+	require.Contains(t, p.typing(t, "n\n", "backup", g.name, "--drop-damaged").err, "permanently deletes")
 	require.Empty(t, g.instructions(t))
 
 	b := p.background(t, "backup", g.name)
@@ -183,6 +185,10 @@ func testBackup(t *testing.T, p plugin) {
 	})
 	b.shows(t, "error: .* is not complete: check the Secret backups\n")
 	require.Contains(t, p.do(t.Context(), "backup", g.name, "--timeout=1s").err, "timed out")
+
+	p.run(t, "backup", g.name, "--drop-damaged", "--wait=false")
+	instructions := g.guest(t, "old").Annotations
+	require.Equal(t, instructions[v1alpha1.AnnotationBackup], instructions[annotation.DropDamagedBackups])
 }
 
 func testBackups(t *testing.T, p plugin) {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,9 +76,15 @@ func (p *pass) backUp(ctx context.Context) (err error) {
 	switch {
 	case err == nil:
 		flaw := p.flaw(s)
+		if flaw == "" { // A flawed backup is no substitute for the damaged ones.
+			if err := p.dropDamaged(ctx); err != nil {
+				flaw = fmt.Sprintf("%s (backup %.8s was stored anyway)", explain(p.c, err, v1alpha1.ReasonBackupFailed).message, s.ID.String())
+			}
+		}
 		p.answer(s.ID.String(), flaw)
 		p.memory.retryOwed = flaw != "" && p.task == taskScheduledBackup && !p.memory.retryOwed
 	case isFailure(err) && ctx.Err() == nil:
+		p.memory.afterCheck = ""
 		p.answer("", explain(p.c, err, v1alpha1.ReasonBackupFailed).message)
 	}
 	return err
@@ -294,8 +301,6 @@ func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult)
 	case len(result.OutsideLinks) > 0:
 		reason = v1alpha1.ReasonLinkOutsidePaths
 		message = fmt.Sprintf("the backup lacks the data behind the link %.700s; add its target to data.paths, or the link to data.exclude", strings.Join(result.OutsideLinks, ", "))
-	case p.memory.damage != "":
-		reason, message = v1alpha1.ReasonRepositoryDamaged, p.memory.damage
 	default:
 		status, reason = metav1.ConditionTrue, v1alpha1.ReasonBackedUp
 		message = fmt.Sprintf("the newest backup is %.8s from %s", s.ID.String(), timeText(s.Time))
@@ -307,9 +312,11 @@ func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult)
 		message += "; " + result.Warning
 	}
 	p.memory.afterCheck = ""
-	if ordinary := p.task == taskScheduledBackup || p.task == taskRequestedBackup; ordinary && status == metav1.ConditionTrue && p.repo.NeedsCheck() {
+	ordinary := p.task == taskScheduledBackup || p.task == taskRequestedBackup
+	if status == metav1.ConditionTrue && (p.memory.damage != "" || ordinary && p.repo.NeedsCheck()) {
 		p.memory.afterCheck = message
-		status, reason, message = metav1.ConditionFalse, v1alpha1.ReasonRepositoryDamaged, "the storage has a missing or corrupt file, and has not passed a check since; "+message
+		status, reason = metav1.ConditionFalse, v1alpha1.ReasonRepositoryDamaged
+		message = cmp.Or(p.memory.damage, "the storage has a missing or corrupt file, and has not passed a check since; "+message)
 	}
 	p.set(v1alpha1.ConditionBackedUp, status, reason, message)
 }

@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -115,11 +116,11 @@ func (p *pass) maintain(ctx context.Context) error {
 		klog.FromContext(ctx).Info("Failed to check or prune backups", "err", err)
 	default:
 		// If backups are failing, the repository may need the prune that a hold or a move has prevented.
-		m.maintenanceOwed, m.damage, m.unmarked = !pruned && m.failures > 0, "", false
-		if m.afterCheck != "" && compute.Reason(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged {
-			p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonBackedUp, m.afterCheck)
+		m.maintenanceOwed = !pruned && m.failures > 0
+		if !p.owns() { // Nothing was checked.
+			m.afterCheck = ""
 		}
-		m.afterCheck = ""
+		p.reportIntact()
 	}
 	return nil
 }
@@ -144,6 +145,13 @@ func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
 	if err := p.confirm(ctx); err != nil {
 		return false, err
 	}
+	if err = p.repo.Prune(ctx, p.policy()); err == nil {
+		err = p.list(ctx)
+	}
+	return true, errors.Join(damage, err)
+}
+
+func (p *pass) policy() repository.Policy {
 	policy := repository.Policy{KeepDays: p.c.Spec.Data.Days(), Full: p.memory.full}
 	source, _ := v1alpha1.ParseFrom(p.newFrom()) // The server has validated the value.
 	if pending, err := p.snapshots.Find(source.ID); err == nil {
@@ -153,8 +161,38 @@ func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
 		s, _ := p.snapshots.Find(full.ID) // The status was derived from this list.
 		policy.Keep = append(policy.Keep, s.ID)
 	}
-	if err = p.repo.Prune(ctx, policy); err == nil {
-		err = p.list(ctx)
+	return policy
+}
+
+// dropDamaged deletes the backups that lack data if the current request says so. It follows that request's backup, which
+// has repaired all that the guest can repair.
+func (p *pass) dropDamaged(ctx context.Context) error {
+	if token := manualToken(p.c); token == "" || token != p.c.Annotations[annotation.DropDamagedBackups] {
+		return nil
 	}
-	return true, errors.Join(damage, err)
+	if p.c.Spec.Backup.Paused || len(p.others()) > 0 {
+		return problemf(v1alpha1.ReasonRepositoryDamaged, "no backup is deleted during a move, a restore or a hold; repeat the command afterward")
+	}
+	if err := p.confirm(ctx); err != nil {
+		return err
+	}
+	policy := p.policy()
+	policy.DropDamaged = true
+	if err := errors.Join(p.repo.Prune(ctx, policy), p.list(ctx)); err != nil {
+		return err
+	}
+	if err := p.repo.Check(ctx); err != nil {
+		return err
+	}
+	p.reportIntact()
+	return nil
+}
+
+// reportIntact ends the report of damage after a check has passed.
+func (p *pass) reportIntact() {
+	m := p.memory
+	if m.afterCheck != "" && compute.Reason(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged {
+		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonBackedUp, m.afterCheck)
+	}
+	m.damage, m.unmarked, m.afterCheck = "", false, ""
 }

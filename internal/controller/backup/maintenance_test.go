@@ -1,16 +1,19 @@
 package backup
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -205,4 +208,57 @@ func TestABackupThatHasMetDamageIsNoSuccessBeforeACheck(t *testing.T) {
 	w.change("a", annotate(v1alpha1.AnnotationBackup, "now"))
 	require.NotEmpty(t, w.data("a").LastRequest.BackupID)
 	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
+
+	w.files.SetFault(nil)
+	require.NoError(t, w.files.Remove(t.Context(), repositoryName+"/keys/"+strings.Repeat("0", 64)))
+	w.wait(time.Hour)
+	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
+}
+
+// The guest no longer has the lost data, so no backup can repair the snapshot that contains it.
+func TestDamagedBackupsAreDroppedOnlyOnRequest(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "before")
+	for _, content := range []string{noise(1, 20<<10), "after"} {
+		a.Files[dataPath] = content
+		w.wait(time.Hour)
+	}
+	ids := func() (ids []string) {
+		for _, b := range w.data("a").Backups {
+			ids = append(ids, b.ID)
+		}
+		return ids
+	}
+	damaged := ids()[1]
+	for name, content := range w.files.Files() {
+		if strings.Contains(name, "/data/") && len(content) > 10<<10 {
+			require.NoError(t, w.files.Remove(t.Context(), name))
+		}
+	}
+	w.wait(time.Hour)
+	request := func(drop, token string) {
+		w.change("a", func(c *v1alpha1.ComputeContract) {
+			metav1.SetMetaDataAnnotation(&c.ObjectMeta, annotation.DropDamagedBackups, drop)
+			metav1.SetMetaDataAnnotation(&c.ObjectMeta, v1alpha1.AnnotationBackup, token)
+		})
+	}
+	request("an earlier request", "plain")
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
+
+	w.rent("b", role(v1alpha1.DataStandby))
+	w.settle()
+	request("during a move", "during a move")
+	require.Contains(t, w.data("a").LastRequest.Error, "during a move")
+	w.change("b", end)
+	require.Contains(t, ids(), damaged)
+
+	intact := slices.DeleteFunc(ids(), func(id string) bool { return id == damaged })
+	request("drop", "drop")
+	require.Empty(t, w.data("a").LastRequest.Error)
+	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
+	require.Equal(t, intact, ids()[1:])
+	w.restart()
+	w.wait(time.Hour)
+	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
+	w.equal("the newest backup", w.newest(), "1:after")
 }

@@ -14,6 +14,10 @@ const Notice = "infra.socialweb.computer/notice"
 // CheckNow is the annotation whose change runs the checks of a ComputeContract at once. Their first failure then counts.
 const CheckNow = "infra.socialweb.computer/check-now"
 
+// DropDamagedBackups is the annotation that lets one manual backup delete the earlier backups that lack data. It applies
+// only to the request that has the same value.
+const DropDamagedBackups = "infra.socialweb.computer/drop-damaged-backups"
+
 // Enabled reports whether a Boolean annotation is switched on. Earlier releases accepted any value
 // that is not empty, so only the usual words for false switch it off.
 func Enabled(value string) bool {
