@@ -2,12 +2,8 @@ package client
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -19,6 +15,9 @@ import (
 
 // routePortTimeout is how long a command waits for the service behind a route.
 const routePortTimeout = 5 * time.Second
+
+// inspectionTimeout limits the login to the guest and all checks of its ports.
+const inspectionTimeout = 20 * time.Second
 
 // PortWarnings returns a warning for each of the routes at whose port nothing listens. The receiver must be the client
 // that serves ComputeContracts. It ignores a guest that it cannot reach, because the controller also watches these ports.
@@ -34,7 +33,7 @@ func (c *Client) PortWarnings(ctx context.Context, g DeclaredGuest, routes ...v1
 func (c *Client) InspectPort(ctx context.Context, r Route) (warnings []string, err error) {
 	g := DeclaredGuest{r.Deployment, r.Contract}
 	c.withPorts(ctx, g, func(ctx context.Context, dial guestclient.PortDialer) {
-		if warnings = portWarnings(ctx, dial, g, []v1alpha1.Route{r.Route}); len(warnings) == 0 && speaksOnlyTLS(ctx, dial, r.Route) {
+		if warnings = portWarnings(ctx, dial, g, []v1alpha1.Route{r.Route}); len(warnings) == 0 && httpprobe.SpeaksOnlyTLS(ctx, dial, int(r.Port), r.Host) {
 			err = fmt.Errorf("port %d of %s speaks only TLS, but the gateway sends plain HTTP, because it provides HTTPS itself: "+
 				"expose the service's HTTP port, or turn off TLS in the service", r.Port, r.Guest)
 		}
@@ -42,31 +41,12 @@ func (c *Client) InspectPort(ctx context.Context, r Route) (warnings []string, e
 	return warnings, err
 }
 
-// speaksOnlyTLS sends a handshake only to a port that has refused plain HTTP, because other servers log it as garbage.
-func speaksOnlyTLS(ctx context.Context, dial guestclient.PortDialer, r v1alpha1.Route) bool {
-	conn, err := dial(ctx, int(r.Port))
-	if err != nil {
-		return false
-	}
-	if status := httpprobe.Send(ctx, conn, "HEAD "+httpprobe.Path+" HTTP/1.1", r.Host); status != 0 && status != http.StatusBadRequest {
-		return false
-	}
-	if conn, err = dial(ctx, int(r.Port)); err != nil {
-		return false
-	}
-	defer conn.Close() //nolint:errcheck // the result is known
-	err = tls.Client(conn, &tls.Config{ServerName: r.Host, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}).HandshakeContext(ctx)
-	_, hasCertificate := errors.AsType[*tls.CertificateVerificationError](err)
-	alert, hasAlert := errors.AsType[*net.OpError](err)
-	return hasCertificate || hasAlert && alert.Op == "remote error"
-}
-
 // withPorts logs in to a guest once, and calls check unless that fails.
 func (c *Client) withPorts(ctx context.Context, g DeclaredGuest, check func(context.Context, guestclient.PortDialer)) {
 	if !g.Deployment.HasGuest(g.Contract) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, routePortTimeout)
+	ctx, cancel := context.WithTimeout(ctx, inspectionTimeout)
 	defer cancel()
 	conn, err := c.Dial(ctx, g)
 	if err != nil {
@@ -81,6 +61,8 @@ func portWarnings(ctx context.Context, dial guestclient.PortDialer, g DeclaredGu
 	if g.Deployment.IsProject() {
 		advice = "a route requires the first number of an entry in ports, and the service must listen at the second, on 0.0.0.0"
 	}
+	ctx, cancel := context.WithTimeout(ctx, routePortTimeout)
+	defer cancel()
 	var closed []v1alpha1.Route
 	_ = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
 		if routes = closedRoutes(ctx, dial, routes); ctx.Err() == nil {

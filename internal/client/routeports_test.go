@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/guest/client/httpprobe"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -43,7 +44,7 @@ func TestOnlyAPortWithTLSIsReportedAsSuch(t *testing.T) {
 	for server, want := range map[*httptest.Server]bool{httptest.NewTLSServer(refuse): true, unknownName: true, httptest.NewServer(refuse): false} {
 		dial := func(context.Context, int) (net.Conn, error) { return net.Dial("tcp", server.Listener.Addr().String()) }
 		ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
-		require.Equal(t, want, speaksOnlyTLS(ctx, dial, v1alpha1.Route{Host: "app.example.net"}), server.URL)
+		require.Equal(t, want, httpprobe.SpeaksOnlyTLS(ctx, dial, 443, "app.example.net"), server.URL)
 		cancel()
 		server.Close()
 	}

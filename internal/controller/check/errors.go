@@ -11,5 +11,6 @@ var (
 	errPaused       = errors.New("the guest's processes are paused")
 	errShellOutput  = errors.New("root's shell prints too much when it starts")
 	errDisconnected = errors.New("the requester cannot log in to the guest")
+	errSpeaksTLS    = errors.New("the port speaks only TLS")
 	errUnknownKind  = errors.New("the controller does not support this check; upgrade the controller")
 )

@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/guest/client/httpprobe"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -46,6 +47,8 @@ type Result struct {
 	Project *projectreport.Report
 	// Gap is set only for the check of a Compose project.
 	Gap Gap
+	// SpeaksTLS is set only for the port of a route. It is true if the port fails because it refuses plain HTTP.
+	SpeaksTLS bool
 }
 
 // Gap is why a guest can have booted unnoticed since its check has last passed.
@@ -182,18 +185,25 @@ func (m *monitor) grace(err error, began time.Time) time.Duration {
 	return 0
 }
 
-// watchPort counts only the attempts that the guest has answered.
+// watchPort counts only the attempts that the guest has answered. It sends a request only until the port passes,
+// because services log each one.
 func (m *monitor) watchPort(ctx context.Context, i int) {
 	check := &v1alpha1.Check{FailureThreshold: portFailureThreshold}
+	port := int(m.plan.ports[i])
+	var t tally
 	listens := func(g Guest) error {
 		ctx, cancel := context.WithTimeout(ctx, seconds(defaultTimeoutSeconds))
 		defer cancel()
-		return client.CheckListening(ctx, g.DialPort, int(m.plan.ports[i]))
+		err := client.CheckListening(ctx, g.DialPort, port)
+		if err == nil && t.successes == 0 && httpprobe.SpeaksOnlyTLS(ctx, g.DialPort, port, "localhost") {
+			return errSpeaksTLS
+		}
+		return err
 	}
-	var t tally
 	for next := time.Now(); sleepUntil(ctx, next); {
 		next = time.Now().Add(seconds(defaultPeriodSeconds))
-		if err := m.attempt(ctx, listens); err == nil || errors.Is(err, client.ErrPortClosed) {
+		if err := m.attempt(ctx, listens); err == nil || errors.Is(err, client.ErrPortClosed) || errors.Is(err, errSpeaksTLS) {
+			t.SpeaksTLS = errors.Is(err, errSpeaksTLS)
 			t.count(check, err)
 			m.publish(&m.ports[i], t.Result)
 		}

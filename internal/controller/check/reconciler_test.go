@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -219,6 +220,21 @@ func TestClosedPortOfARoute(t *testing.T) {
 		require.Equal(t, v1alpha1.ReasonPortClosed, reasonAfter(time.Hour))
 		w.stored.Annotations = nil
 		require.Empty(t, reasonAfter(0))
+	})
+}
+
+func TestPortOfARouteThatSpeaksOnlyTLS(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.stored.Spec.Checks = nil
+		w.stored.Annotations = map[string]string{v1alpha1.AnnotationRoutePorts: "8443"}
+		w.speaksTLS = true
+		w.pass(3 * time.Minute)
+		require.Equal(t, fault.ReasonPortSpeaksTLS, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
+
+		w.speaksTLS = false
+		w.pass(time.Hour)
+		require.Empty(t, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
+		require.EqualValues(t, 1, w.requests.Load(), "a working service is probed only once")
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -71,19 +72,26 @@ func reportChecks(c *v1alpha1.ComputeContract, results []Result, requested bool)
 }
 
 func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []Result) {
-	var closed []int32
+	var closed, secure []int32
 	for i, r := range results {
-		if r.Verdict == Failing {
+		if r.Verdict == Failing && r.SpeaksTLS {
+			secure = append(secure, ports[i])
+		} else if r.Verdict == Failing {
 			closed = append(closed, ports[i])
 		}
 	}
-	if len(closed) > 0 {
+	fail := func(reason string, port int32, cause string) {
 		c.Status.ClosedPorts = closed
 		meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
-			Type: v1alpha1.ConditionRoutesOpen, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonPortClosed,
-			Message: fmt.Sprintf("a route leads to port %d, but nothing listens there on the guest's loopback interface", closed[0]),
+			Type: v1alpha1.ConditionRoutesOpen, Status: metav1.ConditionFalse, Reason: reason, Message: fmt.Sprintf("a route leads to port %d, %s", port, cause),
 		})
-	} else if allPass(results) {
+	}
+	switch {
+	case len(closed) > 0:
+		fail(v1alpha1.ReasonPortClosed, closed[0], "but nothing listens there on the guest's loopback interface")
+	case len(secure) > 0:
+		fail(fault.ReasonPortSpeaksTLS, secure[0], "which speaks only TLS, but the gateway sends plain HTTP")
+	case allPass(results):
 		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
 		c.Status.ClosedPorts = nil
 	}

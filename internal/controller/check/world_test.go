@@ -1,10 +1,15 @@
 package check
 
 import (
+	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
+	"io"
 	"net"
+	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,10 +36,13 @@ type world struct {
 	writes     int
 
 	// mu guards the remaining fields. The test holds it except while it calls the reconciler or lets time pass.
-	mu                         sync.Mutex
-	apiDown, unreachable       bool
-	hangs, paused, portClosed  bool
-	proxyCloses                bool
+	mu                        sync.Mutex
+	apiDown, unreachable      bool
+	hangs, paused, portClosed bool
+	proxyCloses               bool
+	speaksTLS                 bool
+	// requests counts the HTTP requests at all ports.
+	requests                   atomic.Int32
 	exitCode, logins, attempts int
 	session                    *session
 	// report is nil if the agent is from an earlier release.
@@ -175,7 +183,18 @@ func (s *session) DialPort(context.Context, int) (net.Conn, error) {
 	if s.proxyCloses {
 		return conn, service.Close()
 	}
+	go s.servePort(service, s.speaksTLS)
 	return conn, nil
+}
+
+func (s *session) servePort(conn net.Conn, speaksTLS bool) {
+	if speaksTLS {
+		_ = tls.Server(conn, &tls.Config{}).Handshake() // Without a certificate, it sends an alert.
+	} else if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
+		s.requests.Add(1)
+		_, _ = io.WriteString(conn, "HTTP/1.1 404 Not Found\r\n\r\n")
+	}
+	_ = conn.Close()
 }
 
 func (s *session) Report(context.Context) (guest.Report, error) {

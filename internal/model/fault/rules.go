@@ -14,6 +14,9 @@ import (
 // ReasonRepositoryUnreadable is a reason of BackedUp. Unlike RepositoryDamaged, it means that the damage prevents new backups.
 const ReasonRepositoryUnreadable = "RepositoryUnreadable"
 
+// ReasonPortSpeaksTLS is a reason of RoutesOpen. It means that the service behind a route refuses plain HTTP.
+const ReasonPortSpeaksTLS = "PortSpeaksTLS"
+
 // Patience is how long a step that normally takes seconds may last.
 const Patience = 5 * time.Minute
 
@@ -118,6 +121,9 @@ var checkRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionHealthy, Status: isUnknown}, Owner: check,
 	Unready: unmetChecks, Health: reconciling, State: v1alpha1.GuestStarting,
 }, {
+	When: When{Condition: v1alpha1.ConditionRoutesOpen, Status: isFalse, Reason: ReasonPortSpeaksTLS}, Owner: check,
+	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Expose the service's HTTP port, or turn off TLS in the service. List the routes", Command: "expose NAME"},
+}, {
 	When: When{Condition: v1alpha1.ConditionRoutesOpen, Status: isFalse}, Owner: check,
 	Group: Service, Problem: Problem{Severity: Critical, Names: "PortClosed", Remedy: "Correct the route's port with `kubectl infra expose`, or log in and start the service", Command: "ssh NAME"},
 }}
@@ -169,7 +175,8 @@ var otherRules = []Rule{{
 }, {
 	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: v1alpha1.ReasonRepositoryDamaged}, Owner: backup,
 	Group: Data, Problem: Problem{
-		Severity: Warning, Remedy: "The next backup sends missing data again, and damaged backups expire. To end the problem sooner, or if a key file is damaged, repair the storage and take a backup",
+		Severity: Warning, Remedy: "Repair the storage if you can, and take a backup, which sends missing data again. " +
+			"Backups that stay damaged expire. To delete them now, add --drop-damaged",
 		Command: "backup NAME",
 	},
 }, {

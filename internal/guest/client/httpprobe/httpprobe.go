@@ -3,9 +3,13 @@ package httpprobe
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 )
 
 // Path is a path that no service has, because the gateway never forwards it.
@@ -22,4 +26,24 @@ func Send(ctx context.Context, conn net.Conn, request, host string) (status int)
 	var minor int
 	_, _ = fmt.Fscanf(io.LimitReader(conn, int64(len("HTTP/1.1 200"))), "HTTP/1.%d %d", &minor, &status) // The status stays 0.
 	return status
+}
+
+// SpeaksOnlyTLS reports whether a port requires TLS.
+// It sends a handshake only to a port that has refused plain HTTP, because other servers log it as garbage.
+func SpeaksOnlyTLS(ctx context.Context, dial func(context.Context, int) (net.Conn, error), port int, host string) bool {
+	conn, err := dial(ctx, port)
+	if err != nil {
+		return false
+	}
+	if status := Send(ctx, conn, "HEAD "+Path+" HTTP/1.1", host); status != 0 && status != http.StatusBadRequest {
+		return false
+	}
+	if conn, err = dial(ctx, port); err != nil {
+		return false
+	}
+	defer conn.Close() //nolint:errcheck // the result is known
+	err = tls.Client(conn, &tls.Config{ServerName: host, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}).HandshakeContext(ctx)
+	_, hasCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	alert, hasAlert := errors.AsType[*net.OpError](err)
+	return hasCertificate || hasAlert && alert.Op == "remote error"
 }
