@@ -117,7 +117,7 @@ func (p *Problem) adaptToProject() {
 		p.Remedy = "Compare the route with the published ports. Then correct it with expose, or deploy a service that listens on 0.0.0.0"
 		p.Command = p.command("compose NAME ps")
 	case v1alpha1.ReasonSecretMissing:
-		p.Remedy = "In a cluster, allow the controller to read the Secret. If the Secret was deleted, deploy the project from its directory"
+		p.Remedy = "Deploy the project from its directory. That restores a deleted Secret, or prints the commands that allow the controller to read it"
 		p.Command = p.command("deploy NAME")
 	}
 }

@@ -61,7 +61,7 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 	cmd := m.command(f)
 	cmd.Long = v.short + ".\n\nThe command changes powerState or restartToken in the named contracts. A stopped guest keeps its " +
 		"addresses and stays rented. If a guest does not shut down in time, its host cuts the power, and stop prints a warning."
-	cmd.Flags().BoolVar(&block, "wait", block, "Wait until the host has applied the change.")
+	cmd.Flags().BoolVar(&block, "wait", block, "Wait until the host has applied the change. If a project starts, also wait up to five minutes for its services, and warn unless they work.")
 	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "The length of time to wait before giving up.")
 	if cmd.Name() == "stop" {
 		cmd.Long += " A guest with data is backed up first."
