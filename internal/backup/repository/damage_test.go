@@ -299,3 +299,25 @@ func TestCheckRereadsTheFilesThatTheRepositoryKnows(t *testing.T) {
 		require.ErrorIs(t, r.Check(t.Context()), ErrDamaged, dir)
 	}
 }
+
+func TestDropDamagedRequiresAnIntactNewestBackup(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	lost, shared := noise(1, 1000), files{"shared": noise(2, 1000)}
+	first := f.backup(files{"lost": lost, "shared": shared["shared"]})
+	f.backup(files{"lost": lost})
+	f.corrupt(f.packOf(format.DataBlob, format.Hash([]byte(lost))))
+	require.ErrorIs(t, f.checkForMonth(), ErrDamaged)
+	require.ErrorIs(t, f.open().Prune(t.Context(), Policy{DropDamaged: true}), ErrDamaged)
+	require.Len(t, f.snapshots(), 2)
+
+	intact := f.backup(shared)
+	require.ErrorContains(t, f.open().Prune(t.Context(), Policy{DropDamaged: true, Keep: []format.ID{first.ID}}), first.ID.Short())
+	require.Len(t, f.snapshots(), 2)
+
+	require.NoError(t, f.open().Prune(t.Context(), Policy{DropDamaged: true}))
+	require.Len(t, f.snapshots(), 1)
+	requireFiles(t, f.open(), intact, shared)
+	require.NoError(t, f.checkForMonth())
+	f.restic().Check(t)
+}
