@@ -10,6 +10,14 @@ GO ?= go
 # cache with the Kubernetes programs that the tests use.
 export CGO_ENABLED := 0
 
+# The linker discards debug information, so the compiler does not produce it. Inlining is off in generated API
+# code and in the code of kubectl, which are slow to compile and rarely run. Releases and images use Go's defaults.
+NOT_INLINED := k8s.io/api $(addprefix k8s.io/client-go/,applyconfigurations informers kubernetes listers) \
+	k8s.io/kubectl k8s.io/kubernetes sigs.k8s.io/kustomize socialweb.computer/infra-apiserver/pkg/generated
+FAST_COMPILE := -gcflags=all=-dwarf=false $(foreach path,$(NOT_INLINED),'-gcflags=$(path)/...=-dwarf=false -l')
+# Your own flags come last, so they take precedence.
+export GOFLAGS := $(strip $(FAST_COMPILE) $(subst $(FAST_COMPILE),,$(shell $(GO) env GOFLAGS)))
+
 # Compilers, linkers and most tests are short processes, so they trade memory for less garbage collection.
 FAST_GC := GOGC=400 GOMEMLIMIT=2GiB
 
@@ -55,6 +63,10 @@ help: ## List the targets
 	@awk 'BEGIN {FS = ":.*## "} \
 	  /^##@/ {printf "\n%s\n", substr($$0, 5)} \
 	  /^[a-z0-9-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+.PHONY: env
+env: ## Print the variables that let go share the build cache with make: eval "$(make -s env)"
+	@printf 'export CGO_ENABLED=%q GOFLAGS=%q\n' "$$CGO_ENABLED" "$$GOFLAGS"
 
 PROGRAMS := infra-apiserver infra-controller kubectl-infra
 # These programs run only on Linux.
@@ -132,13 +144,19 @@ ON_POSTGRES := $(filter postgres,$(STORE))
 # The number of packages to test in parallel. Tests often wait, so three packages fit on two cores.
 PACKAGES := 3
 
-# `make lint` runs go vet, so the tests do not run it again. Only `make test` accepts cached results.
+# `make lint` runs go vet, so the tests do not run it again. Only `make test` and its other tiers accept cached results.
 GO_TEST_CACHED = $(FAST_GC) $(GO) test -vet=off $(COVER_TEST)
 GO_TEST = $(GO_TEST_CACHED) -count=1
 PACKAGE_FLAGS = $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m
 
-# Every package is in one of three tiers. `make test` runs those that neither of these lists names.
+# Every package is in one of four tiers. `make test` runs those that none of these lists names, which are mainly
+# the API server and the controllers.
 #
+# `make test-units` runs the unit tests of guests, providers, backups, the gateway and the development tools.
+UNIT_PKGS := ./internal/guest/... ./internal/provider/... ./internal/gateway/... \
+	./internal/backup/... ./internal/controller/backup ./internal/client/rescue \
+	./internal/cmd/controller ./cmd/infra-controller ./internal/installation \
+	./internal/atproto/devpds ./test/bench/... ./test/scripts ./hack/...
 # `make test-rest` runs the packages that start servers, or that wait long for guests. Go starts them
 # in this order. The longest come first, so that none runs alone at the end.
 REST_PKGS := ./test/components ./internal/cmd/kubectlinfra ./test/api ./test/kcp ./internal/storage/repostore ./internal/cmd/dev \
@@ -162,6 +180,7 @@ test: ## Run the quick tests, or all tests of some packages (PKGS=…, ARGS="-ru
 ifeq ($(PKGS),./...)
 	@hack/report-left-out.sh $(MAKE) --no-print-directory --keep-going test-quick-packages test-samples
 ifeq ($(MAKELEVEL),0)
+	@echo "Left out: the unit tests of guests, providers, backups and the gateway. To run them: make test-units."
 	@echo "Left out: most tests that start a server. To run them: make test-rest, or make test PKGS=./PACKAGE for one package."
 	@echo "Left out: the linters, and the tests with PostgreSQL, a browser or a cluster. To run them too: make gate."
 	@echo "Left out: the slow suites. To run everything: make test-all."
@@ -171,10 +190,16 @@ else
 	hack/report-left-out.sh env $(GO_TEST_CACHED) $(TEST_FLAGS) $(ARGS) $(PKGS)
 endif
 
+# Lists the packages with tests that match the first argument, but not the second.
+packages_except = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(1) | grep -vxFf <($(GO) list $(2)))
+
 .PHONY: test-quick-packages
 test-quick-packages:
-	@TEST_PDS=embedded $(GO_TEST_CACHED) $(TEST_FLAGS) $(ARGS) \
-	  $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vxFf <($(GO) list $(REST_PKGS) $(INTEGRATION_PKGS)))
+	@TEST_PDS=embedded $(GO_TEST_CACHED) $(TEST_FLAGS) $(ARGS) $(call packages_except,./...,$(UNIT_PKGS) $(REST_PKGS) $(INTEGRATION_PKGS))
+
+.PHONY: test-units
+test-units: ## Run the unit tests of guests, providers, backups, the gateway and the development tools
+	@hack/report-left-out.sh env TEST_PDS=embedded $(GO_TEST_CACHED) $(TEST_FLAGS) $(ARGS) $(call packages_except,$(UNIT_PKGS),$(REST_PKGS))
 
 .PHONY: test-samples
 test-samples: bin/kubectl
@@ -185,10 +210,10 @@ test-rest: ## Run the remaining tests that start servers
 	@TEST_PDS=embedded $(MAKE) --no-print-directory test PKGS="$(REST_PKGS)"
 
 # verify mostly computes, so it runs beside the targets that mostly wait.
-GATE := gate-tools test +verify e2e-guests test-console test-postgres test-rest
+GATE := gate-tools test test-units +verify e2e-guests test-console test-postgres test-rest
 
 .PHONY: gate
-gate: needs-gate user-namespaces ## Run what every change must pass: test, verify, e2e-guests, test-console, test-postgres and test-rest
+gate: needs-gate user-namespaces ## Run what every change must pass: test, test-units, verify, e2e-guests, test-console, test-postgres and test-rest
 	@STRICT=1 hack/run-targets.sh $(GATE)
 
 # Builds the files that the gate's concurrent targets share. npm waits for the disk while Go compiles.
@@ -228,7 +253,7 @@ test-machines: ## Run the slow suites e2e-tools, e2e-containers, e2e-qemu, e2e-d
 test-all: needs-all ## Run the gate and all slow suites that have not passed on this commit (requires root)
 	@$(RUN_SUITES) $(GATE) $(CODE_SUITES) $(SERVER_SUITES) $(CONTROLLER_SUITES) $(WEB_SUITES) $(MACHINE_SUITES)
 
-SUITES ?= test test-rest test-postgres e2e-guests
+SUITES ?= test test-units test-rest test-postgres e2e-guests
 
 # The script sets COVER_BUILD and COVER_TEST.
 .PHONY: coverage
@@ -389,13 +414,9 @@ simulation: ## Run the seeded simulations with more schedules than the gate does
 # implementations, the PDS client's contract tests, and the process supervisor.
 RACE_PKGS = ./test/components $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/supervisor)|/cmd/infra-apiserver')
 
-# The detector has its own runtime, so every dependency is compiled again. Debug information and inlining
-# cost more than the instrumentation, which must stay because our objects pass through those packages.
-RACE_FLAGS := -race -gcflags=all=-dwarf=false $(foreach module,k8s.io/api k8s.io/client-go,-gcflags='$(module)/...=-dwarf=false -l')
-
 .PHONY: race
 race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl ## Run the tests with the race detector (PKGS=./internal/…)
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 TEST_PDS=embedded $(GO_TEST) $(RACE_FLAGS) -tags postgres -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 TEST_PDS=embedded $(GO_TEST) -race -tags postgres -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
 
 # A count instead of a duration makes a run do the same work on a busy machine.
 FUZZTIME ?= 100000x

@@ -58,7 +58,7 @@ for platform in $PLATFORMS; do
   if [ -n "${PROGRAMS:-}" ]; then
     install -t "$work/$server" "${programs[@]/#/$PROGRAMS/}"
   else
-    GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=false -ldflags "$LDFLAGS" -o "$work/$server/" "${programs[@]/#/./cmd/}"
+    GOFLAGS='' GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=false -ldflags "$LDFLAGS" -o "$work/$server/" "${programs[@]/#/./cmd/}"
   fi
   GOOS=$os GOARCH=$arch hack/licenses.sh ./cmd/kubectl-infra >"$work/$plugin/LICENSE.dependencies"
   install -m 644 "${licenses[@]}" artifacts/k9s/k9s-plugin.yaml "$work/$plugin"
@@ -76,7 +76,7 @@ END
   # The controller installs its agent in guests, which may have the other architecture.
   other=arm64
   [ "$arch" = amd64 ] || other=amd64
-  GOOS=linux GOARCH=$other go build -trimpath -buildvcs=false -ldflags "-s -w" -o "$work/$server/infra-guest-$other" ./cmd/infra-guest
+  GOFLAGS='' GOOS=linux GOARCH=$other go build -trimpath -buildvcs=false -ldflags "-s -w" -o "$work/$server/infra-guest-$other" ./cmd/infra-guest
   install -m 644 -t "$work/$server" "${licenses[@]}" artifacts/package/infra-{apiserver.service,update@.service,update@.timer}
   install -t "$work/$server" artifacts/package/kubectl_complete-infra
   cp -r "$work/completions" "$work/$server"

@@ -1,6 +1,6 @@
 // Package testneed declares what a test requires beyond the prerequisites of `make run`.
 //
-// If the machine lacks a requirement, the test fails. Only `make test` and `make test-rest` allow a skip:
+// If the machine lacks a requirement, the test fails. Only `make test`, `make test-units` and `make test-rest` allow a skip:
 // they name a file in TEST_LEFT_OUT, to which this package adds the reason, and print the file at the end.
 package testneed
 
