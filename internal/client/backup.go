@@ -158,7 +158,13 @@ func (o *DataOptions) allowDrop(ctx context.Context, p *guestPair, token string)
 	if !o.DropDamaged {
 		return nil
 	}
-	if err := o.confirm(ctx, "After a new backup, this permanently deletes each backup of %s that lacks data, including its intact files.", p); err != nil {
+	damage := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp)
+	if damage == nil || damage.Reason != v1alpha1.ReasonRepositoryDamaged {
+		return fmt.Errorf("%s does not report damaged backups, so nothing was deleted: repeat the command without --drop-damaged", p)
+	}
+	o.Warn(printable.Line(damage.Message))
+	if err := o.confirm(ctx, "After a new backup, this permanently deletes each backup of %s that lacks data, including its intact files. "+
+		"Do not continue while you are copying or restoring the storage, because a file that has not arrived yet counts as lost.", p); err != nil {
 		return err
 	}
 	return o.instruct(ctx, p.current, annotation.DropDamagedBackups, token)

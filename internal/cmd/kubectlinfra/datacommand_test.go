@@ -162,7 +162,7 @@ func testBackup(t *testing.T, p plugin) {
 	g := p.dataGuest(t, "manual")
 	require.Contains(t, p.run(t, "backup", g.name, "--dry-run"), "backup requested (dry run)")
 	require.Contains(t, p.typing(t, "n\n", "backup", g.name, "--claim").err, "canceled: nothing was changed")
-	require.Contains(t, p.typing(t, "n\n", "backup", g.name, "--drop-damaged").err, "permanently deletes")
+	require.Contains(t, p.do(t.Context(), "backup", g.name, "--drop-damaged", "--wait=false").err, "does not report damaged backups")
 	require.Empty(t, g.instructions(t))
 
 	b := p.background(t, "backup", g.name)
@@ -186,6 +186,11 @@ func testBackup(t *testing.T, p plugin) {
 	b.shows(t, "error: .* is not complete: check the Secret backups\n")
 	require.Contains(t, p.do(t.Context(), "backup", g.name, "--timeout=1s").err, "timed out")
 
+	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
+		s.Conditions = condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonRepositoryDamaged, "data is missing from 3 of its backups")
+	})
+	require.Regexp(t, `(?s)3 of its backups.*permanently deletes`, p.typing(t, "n\n", "backup", g.name, "--drop-damaged").err)
+	require.NotContains(t, g.guest(t, "old").Annotations, annotation.DropDamagedBackups)
 	p.run(t, "backup", g.name, "--drop-damaged", "--wait=false")
 	instructions := g.guest(t, "old").Annotations
 	require.Equal(t, instructions[v1alpha1.AnnotationBackup], instructions[annotation.DropDamagedBackups])

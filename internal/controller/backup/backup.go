@@ -308,17 +308,18 @@ func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult)
 			message += "; it is inconsistent, because files changed while it was taken"
 		}
 	}
+	var warning string
 	if result.Warning != "" {
-		message += "; " + result.Warning
+		warning = "; " + result.Warning
 	}
 	p.memory.afterCheck = ""
 	ordinary := p.task == taskScheduledBackup || p.task == taskRequestedBackup
 	if status == metav1.ConditionTrue && (p.memory.damage != "" || ordinary && p.repo.NeedsCheck()) {
-		p.memory.afterCheck = message
+		p.memory.afterCheck = message + warning
 		status, reason = metav1.ConditionFalse, v1alpha1.ReasonRepositoryDamaged
 		message = cmp.Or(p.memory.damage, "the storage has a missing or corrupt file, and has not passed a check since; "+message)
 	}
-	p.set(v1alpha1.ConditionBackedUp, status, reason, message)
+	p.set(v1alpha1.ConditionBackedUp, status, reason, message+warning)
 }
 
 // forget removes this controller's part of the status from a contract that no longer has data.

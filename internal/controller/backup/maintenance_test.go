@@ -242,8 +242,9 @@ func TestDamagedBackupsAreDroppedOnlyOnRequest(t *testing.T) {
 			metav1.SetMetaDataAnnotation(&c.ObjectMeta, v1alpha1.AnnotationBackup, token)
 		})
 	}
+	a.Warning = "a socket was skipped"
 	request("an earlier request", "plain")
-	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged, a.Warning)
 
 	w.rent("b", role(v1alpha1.DataStandby))
 	w.settle()

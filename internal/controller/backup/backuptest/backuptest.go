@@ -47,9 +47,10 @@ type Guest struct {
 	// FenceID is not empty while the guest is fenced. To simulate a restart, clear it.
 	FenceID string
 	Killed  bool
-	// Inconsistent and OutsideLinks become the fields of the same names in each BackupResult.
+	// Inconsistent, OutsideLinks and Warning become the fields of the same names in each BackupResult.
 	Inconsistent string
 	OutsideLinks []string
+	Warning      string
 	// Preparation and Listening are the results of Prepare and Ports.
 	Preparation guest.Preparation
 	// PreparedWith is the Secret that Prepare has received.
@@ -120,7 +121,7 @@ func (g *Guest) Backup(ctx context.Context, store transfer.Store, o transfer.Bac
 	if o.Fence {
 		g.fence()
 	}
-	r.FenceID, r.Inconsistent, r.OutsideLinks = g.FenceID, g.Inconsistent, g.OutsideLinks
+	r.FenceID, r.Inconsistent, r.OutsideLinks, r.Warning = g.FenceID, g.Inconsistent, g.OutsideLinks, g.Warning
 	r.Tree, err = save(ctx, store, files)
 	if o.Progress != nil {
 		o.Progress(r.Size, r.Size)
