@@ -33,7 +33,10 @@ func (c *Client) PortWarnings(ctx context.Context, g DeclaredGuest, routes ...v1
 func (c *Client) InspectPort(ctx context.Context, r Route) (warnings []string, err error) {
 	g := DeclaredGuest{r.Deployment, r.Contract}
 	c.withPorts(ctx, g, func(ctx context.Context, dial guestclient.PortDialer) {
-		if warnings = portWarnings(ctx, dial, g, []v1alpha1.Route{r.Route}); len(warnings) == 0 && httpprobe.SpeaksOnlyTLS(ctx, dial, int(r.Port), r.Host) {
+		if warnings = portWarnings(ctx, dial, g, []v1alpha1.Route{r.Route}); len(warnings) > 0 {
+			return
+		}
+		if onlyTLS, _ := httpprobe.SpeaksOnlyTLS(ctx, dial, int(r.Port), r.Host); onlyTLS { // The controller repeats a probe that has failed.
 			err = fmt.Errorf("port %d of %s speaks only TLS, but the gateway sends plain HTTP, because it provides HTTPS itself: "+
 				"expose the service's HTTP port, or turn off TLS in the service", r.Port, r.Guest)
 		}

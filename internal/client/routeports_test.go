@@ -44,7 +44,9 @@ func TestOnlyAPortWithTLSIsReportedAsSuch(t *testing.T) {
 	for server, want := range map[*httptest.Server]bool{httptest.NewTLSServer(refuse): true, unknownName: true, httptest.NewServer(refuse): false} {
 		dial := func(context.Context, int) (net.Conn, error) { return net.Dial("tcp", server.Listener.Addr().String()) }
 		ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
-		require.Equal(t, want, httpprobe.SpeaksOnlyTLS(ctx, dial, 443, "app.example.net"), server.URL)
+		got, err := httpprobe.SpeaksOnlyTLS(ctx, dial, 443, "app.example.net")
+		require.NoError(t, err)
+		require.Equal(t, want, got, server.URL)
 		cancel()
 		server.Close()
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -52,6 +53,8 @@ func TestAClosedPortIsAFaultOfItsGuestsRoutes(t *testing.T) {
 		route.Port = port
 		assert.Len(t, w.RouteFaults(d, route), faults, port)
 	}
+	cc.Status.Conditions[0].Reason, route.Port = fault.ReasonPortSpeaksTLS, 82
+	assert.Equal(t, []string{"port 82 speaks only TLS, but the gateway sends plain HTTP"}, w.RouteFaults(d, route))
 }
 
 func TestARouteIsNotFaultlessWhileItsStateIsUnknown(t *testing.T) {

@@ -718,8 +718,8 @@ spec:
                 to which the condition Healthy applies.
               type: string
             closedPorts:
-              description: closedPorts lists the ports of routes at which nothing
-                listens. It is set together with the condition RoutesOpen.
+              description: closedPorts lists the ports of routes that have the fault
+                which the condition RoutesOpen reports.
               items:
                 format: int32
                 type: integer

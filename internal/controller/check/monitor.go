@@ -22,6 +22,8 @@ const (
 	defaultPeriodSeconds, defaultFailureThreshold = 30, 3
 	// portFailureThreshold gives the service behind a route two minutes to start or restart.
 	portFailureThreshold = 5
+	// probeInterval is the time between requests to a port that speaks plain HTTP. It is long because services log each request.
+	probeInterval = time.Hour
 	// retryInterval is the period of a check that has not passed yet, or whose attempt did not count.
 	retryInterval = time.Second
 	// loginGrace is how long logins may fail before that counts as a failure of the checks.
@@ -185,20 +187,29 @@ func (m *monitor) grace(err error, began time.Time) time.Duration {
 	return 0
 }
 
-// watchPort counts only the attempts that the guest has answered. It sends a request only until the port passes,
-// because services log each one.
+// watchPort counts only the attempts that the guest has answered.
 func (m *monitor) watchPort(ctx context.Context, i int) {
 	check := &v1alpha1.Check{FailureThreshold: portFailureThreshold}
 	port := int(m.plan.ports[i])
 	var t tally
+	var probeDue time.Time
 	listens := func(g Guest) error {
 		ctx, cancel := context.WithTimeout(ctx, seconds(defaultTimeoutSeconds))
 		defer cancel()
-		err := client.CheckListening(ctx, g.DialPort, port)
-		if err == nil && t.successes == 0 && httpprobe.SpeaksOnlyTLS(ctx, g.DialPort, port, "localhost") {
-			return errSpeaksTLS
+		if err := client.CheckListening(ctx, g.DialPort, port); err != nil {
+			probeDue = time.Time{}
+			return err
 		}
-		return err
+		if time.Now().Before(probeDue) {
+			return nil
+		}
+		switch onlyTLS, err := httpprobe.SpeaksOnlyTLS(ctx, g.DialPort, port, "localhost"); {
+		case onlyTLS, err != nil && t.SpeaksTLS: // Only an answer ends the finding.
+			return errSpeaksTLS
+		case err == nil:
+			probeDue = time.Now().Add(probeInterval)
+		}
+		return nil
 	}
 	for next := time.Now(); sleepUntil(ctx, next); {
 		next = time.Now().Add(seconds(defaultPeriodSeconds))

@@ -234,7 +234,27 @@ func TestPortOfARouteThatSpeaksOnlyTLS(t *testing.T) {
 		w.speaksTLS = false
 		w.pass(time.Hour)
 		require.Empty(t, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
-		require.EqualValues(t, 1, w.requests.Load(), "a working service is probed only once")
+		require.EqualValues(t, 1, w.requests.Load(), "a working service is probed only once an hour")
+
+		w.speaksTLS = true // The service restarts between two checks.
+		w.pass(time.Hour)
+		require.Equal(t, fault.ReasonPortSpeaksTLS, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
+		require.Equal(t, []int32{8443}, w.stored.Status.ClosedPorts)
+	})
+}
+
+func TestSilenceSaysNothingAboutTLS(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.stored.Spec.Checks, w.speaksTLS = nil, true
+		w.stored.Annotations = map[string]string{v1alpha1.AnnotationRoutePorts: "8443"}
+		reasonWhile := func(silent bool) string {
+			w.portSilent = silent
+			w.pass(3 * time.Minute)
+			return compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen)
+		}
+		require.Empty(t, reasonWhile(true))
+		require.Equal(t, fault.ReasonPortSpeaksTLS, reasonWhile(false))
+		require.Equal(t, fault.ReasonPortSpeaksTLS, reasonWhile(true))
 	})
 }
 

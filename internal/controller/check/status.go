@@ -80,17 +80,17 @@ func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []Result) {
 			closed = append(closed, ports[i])
 		}
 	}
-	fail := func(reason string, port int32, cause string) {
-		c.Status.ClosedPorts = closed
+	fail := func(reason string, failed []int32, cause string) {
+		c.Status.ClosedPorts = failed
 		meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
-			Type: v1alpha1.ConditionRoutesOpen, Status: metav1.ConditionFalse, Reason: reason, Message: fmt.Sprintf("a route leads to port %d, %s", port, cause),
+			Type: v1alpha1.ConditionRoutesOpen, Status: metav1.ConditionFalse, Reason: reason, Message: fmt.Sprintf("a route leads to port %d, %s", failed[0], cause),
 		})
 	}
 	switch {
 	case len(closed) > 0:
-		fail(v1alpha1.ReasonPortClosed, closed[0], "but nothing listens there on the guest's loopback interface")
+		fail(v1alpha1.ReasonPortClosed, closed, "but nothing listens there on the guest's loopback interface")
 	case len(secure) > 0:
-		fail(fault.ReasonPortSpeaksTLS, secure[0], "which speaks only TLS, but the gateway sends plain HTTP")
+		fail(fault.ReasonPortSpeaksTLS, secure, "which speaks only TLS, but the gateway sends plain HTTP")
 	case allPass(results):
 		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
 		c.Status.ClosedPorts = nil

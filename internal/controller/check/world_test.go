@@ -40,7 +40,7 @@ type world struct {
 	apiDown, unreachable      bool
 	hangs, paused, portClosed bool
 	proxyCloses               bool
-	speaksTLS                 bool
+	speaksTLS, portSilent     bool
 	// requests counts the HTTP requests at all ports.
 	requests                   atomic.Int32
 	exitCode, logins, attempts int
@@ -183,7 +183,9 @@ func (s *session) DialPort(context.Context, int) (net.Conn, error) {
 	if s.proxyCloses {
 		return conn, service.Close()
 	}
-	go s.servePort(service, s.speaksTLS)
+	if !s.portSilent {
+		go s.servePort(service, s.speaksTLS)
+	}
 	return conn, nil
 }
 

@@ -6127,7 +6127,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "closedPorts lists the ports of routes at which nothing listens. It is set together with the condition RoutesOpen.",
+							Description: "closedPorts lists the ports of routes that have the fault which the condition RoutesOpen reports.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{

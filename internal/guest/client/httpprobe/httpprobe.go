@@ -28,22 +28,25 @@ func Send(ctx context.Context, conn net.Conn, request, host string) (status int)
 	return status
 }
 
-// SpeaksOnlyTLS reports whether a port requires TLS.
+// SpeaksOnlyTLS reports whether a port requires TLS. It returns an error if the port cannot be reached or stays silent.
 // It sends a handshake only to a port that has refused plain HTTP, because other servers log it as garbage.
-func SpeaksOnlyTLS(ctx context.Context, dial func(context.Context, int) (net.Conn, error), port int, host string) bool {
+func SpeaksOnlyTLS(ctx context.Context, dial func(context.Context, int) (net.Conn, error), port int, host string) (bool, error) {
 	conn, err := dial(ctx, port)
 	if err != nil {
-		return false
+		return false, err
 	}
 	if status := Send(ctx, conn, "HEAD "+Path+" HTTP/1.1", host); status != 0 && status != http.StatusBadRequest {
-		return false
+		return false, nil
 	}
 	if conn, err = dial(ctx, port); err != nil {
-		return false
+		return false, err
 	}
 	defer conn.Close() //nolint:errcheck // the result is known
 	err = tls.Client(conn, &tls.Config{ServerName: host, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}).HandshakeContext(ctx)
 	_, hasCertificate := errors.AsType[*tls.CertificateVerificationError](err)
 	alert, hasAlert := errors.AsType[*net.OpError](err)
-	return hasCertificate || hasAlert && alert.Op == "remote error"
+	if hasCertificate || hasAlert && alert.Op == "remote error" {
+		return true, nil
+	}
+	return false, ctx.Err()
 }

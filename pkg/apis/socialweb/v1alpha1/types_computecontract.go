@@ -254,7 +254,7 @@ type ComputeContractStatus struct {
 	// removed when they pass.
 	// +optional
 	UnhealthySince *metav1.Time `json:"unhealthySince,omitempty"`
-	// closedPorts lists the ports of routes at which nothing listens. It is set together with the condition RoutesOpen.
+	// closedPorts lists the ports of routes that have the fault which the condition RoutesOpen reports.
 	// +optional
 	// +listType=set
 	ClosedPorts []int32 `json:"closedPorts,omitempty"`
