@@ -70,13 +70,17 @@ func CapacityAdvice(o *hostingv1.ComputeOffer, needed hostingv1.OfferedCapacity)
 		cmp.Or(strings.Join(limits, ","), "whole"), o.Name)
 }
 
-// CheckOwnRoom returns an error if only the account's own offer may host a new contract, and has no room for it. If
-// anything is unknown, it returns nil, and the request itself shows the result.
-func (c *Client) CheckOwnRoom(ctx context.Context, contract *v1alpha1.Contract) error {
+// CheckOwnRoom returns an error if only the account's own offer may host a new contract, and has no room for it
+// or for the bytes that it restores. If anything is unknown, it returns nil, and the request itself shows the result.
+func (c *Client) CheckOwnRoom(ctx context.Context, contract *v1alpha1.Contract, restored int64) error {
 	offer := c.soleOwnOffer(ctx, contract.BidderDIDs)
 	if offer == nil {
 		return nil
 	}
+	return checkRoom(offer, contract, restored)
+}
+
+func checkRoom(offer *HostOffer, contract *v1alpha1.Contract, restored int64) error {
 	o := offer.Object()
 	if ready := meta.FindStatusCondition(o.Status.Conditions, hostingv1.ConditionProviderReady); ready != nil && ready.Reason == problem.ReasonHostDiskFull {
 		return fmt.Errorf("your own offer cannot start the guest: %s", printable.Line(ready.Message))
@@ -90,7 +94,10 @@ func (c *Client) CheckOwnRoom(ctx context.Context, contract *v1alpha1.Contract) 
 	if exceeded := ExceededLimits("capacity", o.Spec.Capacity, needed); exceeded != nil {
 		return fmt.Errorf("your own offer has no room for the guest: %s\n%s", strings.Join(exceeded, "; "), CapacityAdvice(o, needed))
 	}
-	return nil
+	if restored < systemBytes { // The host keeps that much free for each new guest.
+		return nil
+	}
+	return CheckDisk(o, restored)
 }
 
 // systemBytes is the least that the system of a new guest takes on its host's disk.

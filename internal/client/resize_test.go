@@ -34,3 +34,10 @@ func TestACopyThatWouldFillTheOwnDiskIsRefused(t *testing.T) {
 	require.ErrorContains(t, offer.checkCopy(contract, 10<<30, false), "pauses all guests")
 	require.NoError(t, offer.checkCopy(contract, 10<<30, true))
 }
+
+func TestACloneThatWouldFillTheOwnDiskIsRefused(t *testing.T) {
+	offer, contract := &HostOffer{object: &hostingv1.ComputeOffer{}}, &v1alpha1.Contract{}
+	offer.object.Status.FreeStorage = map[string]resource.Quantity{"server": resource.MustParse("10Gi")}
+	require.NoError(t, checkRoom(offer, contract, 9<<30))
+	require.ErrorContains(t, checkRoom(offer, contract, 10<<30), "pauses all guests")
+}

@@ -34,6 +34,8 @@ type createOptions struct {
 	output        string
 	// contract is the part of the name after a slash, or "".
 	contract string
+	// sourceBytes is the size of the backup that source has found, or 0.
+	sourceBytes int64
 }
 
 // newCreate returns `kubectl infra create`.
@@ -191,7 +193,11 @@ func (o *createOptions) source(ctx context.Context, f *factory) (*client.BackupR
 	if err != nil {
 		return nil, err
 	}
-	return c.FindBackup(ctx, client.DeclaredGuest{}, o.from, data)
+	found, err := c.FindBackup(ctx, client.DeclaredGuest{}, o.from, data)
+	if err == nil {
+		o.sourceBytes = found.Backup.Size
+	}
+	return found, err
 }
 
 // awaitData waits until the guest has its data, and says if that data comes from an earlier guest.
@@ -248,7 +254,7 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 	if err != nil {
 		return err
 	}
-	if err := c.CheckOwnRoom(ctx, d.Declared(o.contractName())); err != nil && o.wait && o.dryRun == dryRunNone {
+	if err := c.CheckOwnRoom(ctx, d.Declared(o.contractName()), o.sourceBytes); err != nil && o.wait && o.dryRun == dryRunNone {
 		return err
 	} else if err != nil { // The request can wait for room.
 		fmt.Fprintf(o.Err, "Warning: %v\n", err)

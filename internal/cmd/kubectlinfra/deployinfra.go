@@ -108,7 +108,7 @@ func (r *deployRun) warnOfUnusedPorts(d *client.Deployment) {
 
 // checkHosts returns an error if all the hosts that it can find offer only processes, or if the user's own one is full.
 func (r *deployRun) checkHosts(ctx context.Context, contract *v1alpha1.Contract) error {
-	if err := r.client.CheckOwnRoom(ctx, contract); err != nil {
+	if err := r.client.CheckOwnRoom(ctx, contract, r.sourceBytes); err != nil {
 		return err
 	}
 	search := &client.OfferSearch{Known: contract.BidderDIDs}
