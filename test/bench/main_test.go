@@ -22,6 +22,7 @@ var results []measure.Row
 // result is one row of the report.
 type result struct {
 	what, ours, theirs, goal, where string
+	floor                           float64
 }
 
 func TestMain(m *testing.M) {
@@ -41,7 +42,7 @@ func TestMain(m *testing.M) {
 // add appends a row to results and logs it.
 func add(b *testing.B, r result, ratio float64) {
 	b.Helper()
-	row := measure.Row{What: r.what, Ours: r.ours, Theirs: r.theirs, Ratio: ratio, Goal: r.goal, Where: r.where}
+	row := measure.Row{What: r.what, Ours: r.ours, Theirs: r.theirs, Ratio: ratio, Goal: r.goal, Where: r.where, Floor: r.floor}
 	results = append(results, row)
 	row.Log(b)
 }

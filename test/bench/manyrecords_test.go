@@ -73,6 +73,7 @@ func (e *env) benchStart(b *testing.B) {
 	add(b, result{
 		what: fmt.Sprintf("Views rebuilt from %d records", many), ours: rebuilt.String(), theirs: "one getRepo: " + theirs.String(),
 		goal:  measure.NearFloor(theirs.median(), theirs.median(), stored.median()),
+		floor: ratio(theirs.median()+stored.median(), theirs.median()),
 		where: "validating, converting and encoding each record, decoding it in the watch cache, and one etcd transaction per object, which gives each object its own resourceVersion",
 	}, ratio(rebuilt.median(), theirs.median()))
 	add(b, result{

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -66,13 +67,15 @@ func BenchmarkWorkspaces(b *testing.B) {
 		b.Fatal(err)
 	}
 
+	listed := row("Startup time until every workspace has answered a list", start.listed, start.ready, "until all are ready", "≤ 1.5",
+		"each workspace resumes the saved session of its app password; 8 lists at once")
+	listed.Floor = ratio(start.ready+start.warmLists, start.ready)
 	rows := t.footprintRows(b, fewSize, allSize, cpu, requests, max(opening, start.conns))
 	rows = append(rows,
 		row("Startup time until all workspaces are ready", start.ready, start.exports, "their exports, 8 at once", "—",
 			fmt.Sprintf("each repository is resynced at startup: head, export, views. It took %.1f s of CPU, %.1f ms for each. The peak was %d connections",
 				start.cpu, start.cpu*1000/float64(n), start.conns)),
-		row("Startup time until every workspace has answered a list", start.listed, start.ready, "until all are ready", "≤ 1.5",
-			"each workspace resumes the saved session of its app password; 8 lists at once"),
+		listed,
 		timesRow("Time from creating an AtprotoRepo to the first consistent list", many, few, "≤ 1.5", "identity, session, swap probe, export, one transaction per object"))
 	for i, what := range timed {
 		rows = append(rows, timesRow(what.name, allTimes[i], fewTimes[i], "≤ 1.5", what.where))
@@ -192,7 +195,8 @@ func (t *tenants) times(b *testing.B) [4]times {
 // are open.
 type started struct {
 	ready, listed, exports time.Duration
-	cpu                    float64 // CPU seconds until the server was ready
+	warmLists              time.Duration // the same lists, after the work of the start has ended
+	cpu                    float64       // CPU seconds until the server was ready
 	conns                  int64
 }
 
@@ -212,5 +216,12 @@ func (t *tenants) restart(b *testing.B) (s started) {
 	t.each(b, 0, len(t.tokens), t.listed)
 	s.listed = time.Since(begin)
 	s.conns = t.pds.mostConns.Load()
+	var rounds times
+	for range 5 {
+		begin = time.Now()
+		t.each(b, 0, len(t.tokens), t.listed)
+		rounds = append(rounds, time.Since(begin))
+	}
+	s.warmLists = slices.Min(rounds)
 	return s
 }

@@ -91,7 +91,7 @@ func (s *Section) missedGoals() string {
 	var missed []string
 	for _, r := range s.Rows {
 		if limit, _ := r.limit(); r.Missed() {
-			missed = append(missed, fmt.Sprintf("%s (%s > %g)", r.What, r.ratio(), limit))
+			missed = append(missed, fmt.Sprintf("%s (%s > %g%s)", r.What, r.ratio(), limit, r.floor()))
 		}
 	}
 	if len(missed) == 0 {

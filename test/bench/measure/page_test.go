@@ -24,7 +24,7 @@ const page = `# Benchmarks
 func relaySection() *measure.Section {
 	return &measure.Section{Title: measure.Relay, Rows: []measure.Row{
 		{What: "GET: one", Ours: "2ms (p95 3ms)", Theirs: "1ms (p95 2ms)", Ratio: 2, Goal: "≤ 1.3"},
-		{What: "LIST", Ours: "9ms", Theirs: "3ms", Ratio: 3, Goal: "≤ 0.5 (a remark)", Where: "decoding"},
+		{What: "LIST", Ours: "9ms", Theirs: "3ms", Ratio: 3, Floor: 2.5, Goal: "≤ 0.5 (a remark)", Where: "decoding"},
 	}}
 }
 
@@ -36,7 +36,7 @@ func TestReportUpdatesOnlyChosenRowsAndTheSummary(t *testing.T) {
 	path := filepath.Join(root, "docs", "benchmarks.md")
 	want := strings.NewReplacer(
 		"| 1ms | 1ms | 1.00 | ≤ 1.3: met |", "| 2ms | 1ms | 2.00 | ≤ 1.3: **missed** |",
-		"| old machine | 2 | None |", "| new machine | 2 | GET: one (2.00 > 1.3)<br>LIST (3.00 > 0.5) |",
+		"| old machine | 2 | None |", "| new machine | 2 | GET: one (2.00 > 1.3)<br>LIST (3.00 > 0.5, with a floor of 2.50) |",
 	).Replace(page)
 	for range 2 {
 		require.NoError(t, measure.Report(path, "new machine", relaySection()))
@@ -53,7 +53,7 @@ func TestSectionPrintsAllRows(t *testing.T) {
 	t.Parallel()
 	printed := relaySection().String()
 	require.Contains(t, printed, "| GET: one | 2ms (p95 3ms) |")
-	require.Contains(t, printed, "| LIST | 9ms | 3ms | 3.00 | ≤ 0.5 (a remark): **missed** | decoding |")
+	require.Contains(t, printed, "| LIST | 9ms | 3ms | 3.00 | ≤ 0.5 (a remark): **missed**, with a floor of 2.50 | decoding |")
 }
 
 func TestUpdatePageRefusesMismatchedSections(t *testing.T) {

@@ -48,6 +48,8 @@ type Row struct {
 	Ratio float64
 	// Goal is the limit for the ratio, such as "≤ 1.3", optionally followed by a remark. It is "—" if the row has no goal.
 	Goal string
+	// Floor is the ratio of the work that no implementation can avoid. It is 0 if it was not measured.
+	Floor float64
 	// Where explains which work accounts for the result.
 	Where string
 }
@@ -90,13 +92,21 @@ func (r Row) ratio() string {
 	return fmt.Sprintf("%.2f", r.Ratio)
 }
 
+// floor returns the remark that follows a missed goal.
+func (r Row) floor() string {
+	if r.Floor == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", with a floor of %.2f", r.Floor)
+}
+
 // verdict returns the goal, and whether it is met.
 func (r Row) verdict() string {
 	switch _, ok := r.limit(); {
 	case !ok:
 		return r.Goal
 	case r.Missed():
-		return r.Goal + ": **missed**"
+		return r.Goal + ": **missed**" + r.floor()
 	default:
 		return r.Goal + ": met"
 	}
