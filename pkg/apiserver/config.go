@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apiserver/pkg/registry/rest"
 	genericapiserver "k8s.io/apiserver/pkg/server"
 	"k8s.io/apiserver/pkg/server/healthz"
@@ -171,7 +172,7 @@ func (c completedConfig) finalizerRemover(loopback *restclient.Config, resources
 // apiGroup describes an API group that has a single version.
 func apiGroup(gv schema.GroupVersion, resources map[string]rest.Storage) *genericapiserver.APIGroupInfo {
 	group := genericapiserver.NewDefaultAPIGroupInfo(gv.Group, Scheme, parameterCodec, Codecs)
-	group.NegotiatedSerializer = textCodecs{Codecs}
+	group.NegotiatedSerializer = textCodecs{serializer.NewCodecFactory(Scheme, serializer.WithStreamingCollectionEncodingToJSON())}
 	group.VersionedResourcesStorageMap[gv.Version] = resources
 	return &group
 }
