@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apiserver/pkg/registry/rest"
 	genericapiserver "k8s.io/apiserver/pkg/server"
 	"k8s.io/apiserver/pkg/server/healthz"
@@ -172,7 +171,7 @@ func (c completedConfig) finalizerRemover(loopback *restclient.Config, resources
 // apiGroup describes an API group that has a single version.
 func apiGroup(gv schema.GroupVersion, resources map[string]rest.Storage) *genericapiserver.APIGroupInfo {
 	group := genericapiserver.NewDefaultAPIGroupInfo(gv.Group, Scheme, parameterCodec, Codecs)
-	group.NegotiatedSerializer = textCodecs{serializer.NewCodecFactory(Scheme, serializer.WithStreamingCollectionEncodingToJSON())}
+	group.NegotiatedSerializer = textCodecs{Codecs}
 	group.VersionedResourcesStorageMap[gv.Version] = resources
 	return &group
 }
