@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-cb21634c.computecontracts.socialweb.computer
+    schema: v1alpha1-f9dd9d33.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

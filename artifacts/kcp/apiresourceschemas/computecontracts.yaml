@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-cb21634c.computecontracts.socialweb.computer
+  name: v1alpha1-f9dd9d33.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
