@@ -117,24 +117,32 @@ func (h *Hub) outlive(ctx context.Context) (context.Context, context.CancelFunc)
 	}
 }
 
-// followViews calls add for every object, and then for each change, until ctx is canceled or the watch
-// fails.
+// followViews calls add for every object that may have something to publish, and then for each change,
+// until ctx is canceled or the watch fails.
 func (h *Hub) followViews(ctx context.Context, add func(item)) error {
 	prefix := h.db.Keys.Views() + "/"
-	find := func(key string) {
+	find := func(key string) (found []item) {
 		objectKey := strings.TrimPrefix(key, h.db.Keys.Views())
 		for _, s := range h.allStores() {
 			if strings.HasPrefix(objectKey, strings.TrimSuffix(s.db.ResourcePrefix, "/")+"/") {
-				add(item{s, objectdb.ParseRef(s.db.ResourcePrefix, objectKey)})
+				found = append(found, item{s, objectdb.ParseRef(s.db.ResourcePrefix, objectKey)})
 			}
 		}
+		return found
 	}
 	resp, err := h.db.Etcd.Get(ctx, prefix, clientv3.WithLastRev()...)
 	if err != nil {
 		return fmt.Errorf("read views: %w", err)
 	}
 	below := func(prefix string) error {
-		return h.db.Each(ctx, prefix, func(key string, _ []byte, _ int64) error { find(key); return nil })
+		return h.db.Each(ctx, prefix, func(key string, value []byte, revision int64) error {
+			for _, it := range find(key) {
+				if !it.store.isPublished(ctx, it.ref, value, revision) {
+					add(it)
+				}
+			}
+			return nil
+		})
 	}
 	defer h.remounted.Begin()()
 	if err := below(prefix); err != nil {
@@ -159,12 +167,29 @@ func (h *Hub) followViews(ctx context.Context, add func(item)) error {
 				return fmt.Errorf("watch views: %w", err)
 			}
 			for _, e := range w.Events {
-				if !createdInSync(e) {
-					find(string(e.Kv.Key))
+				if createdInSync(e) {
+					continue
+				}
+				for _, it := range find(string(e.Kv.Key)) {
+					add(it)
 				}
 			}
 		}
 	}
+}
+
+// isPublished reports whether a listed view certainly has nothing to publish, which saves a second read of it.
+// It can ignore a write in flight, because the watch reports the result of that write.
+func (s *Store) isPublished(ctx context.Context, ref objectdb.Ref, value []byte, revision int64) bool {
+	v, err := s.db.DecodeView(ctx, ref, value, revision)
+	if err != nil {
+		return false
+	}
+	if rs := s.mapper.RecordStatus(v.Obj); rs == nil || rs.Direction != mapping.InSync {
+		return !v.Stamp.Bound()
+	}
+	ours, err := s.translate.RenderedStatus(v, v.Obj)
+	return err == nil && ours == v.Stamp.Status
 }
 
 // createdInSync reports whether an event is the creation of a view that has nothing to publish.

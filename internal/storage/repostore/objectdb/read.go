@@ -88,7 +88,7 @@ func found(resp *clientv3.TxnResponse, op int) []*mvccpb.KeyValue {
 func (t *Table) readSnapshot(ctx context.Context, ref Ref, resp *clientv3.TxnResponse) (sn Snapshot, err error) {
 	sn.Head = resp.Header.Revision
 	if kvs := found(resp, 0); len(kvs) == 1 {
-		if sn.View, err = t.decodeView(ctx, ref, kvs[0].Value, kvs[0].ModRevision); err != nil {
+		if sn.View, err = t.DecodeView(ctx, ref, kvs[0].Value, kvs[0].ModRevision); err != nil {
 			return Snapshot{}, err
 		}
 	}
@@ -112,7 +112,7 @@ func (t *Table) ReadCorrupt(ctx context.Context, ref Ref) (out Snapshot, stamped
 	if len(views) == 0 {
 		return Snapshot{}, false, storage.NewKeyNotFoundError(key, 0)
 	}
-	if _, err := t.decodeView(ctx, ref, views[0].Value, views[0].ModRevision); err == nil {
+	if _, err := t.DecodeView(ctx, ref, views[0].Value, views[0].ModRevision); err == nil {
 		return Snapshot{}, false, storage.NewInvalidObjError(key, "unsafe deletion is not allowed because the object is decodable from storage")
 	}
 	out.Head = resp.Header.Revision

@@ -139,8 +139,8 @@ func (t *Table) MoveInto(v View, out runtime.Object) error {
 	return nil
 }
 
-// decodeView decodes a view from its etcd value.
-func (t *Table) decodeView(ctx context.Context, ref Ref, value []byte, revision int64) (View, error) {
+// DecodeView decodes a view from its etcd value.
+func (t *Table) DecodeView(ctx context.Context, ref Ref, value []byte, revision int64) (View, error) {
 	st, object, err := OpenStamp(value)
 	if err != nil {
 		return View{}, storage.NewInternalError(corrupt(ctx, err))
