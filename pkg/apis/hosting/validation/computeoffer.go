@@ -63,6 +63,9 @@ func ValidateComputeOfferStatusUpdate(o, old *hosting.ComputeOffer) field.ErrorL
 	errs = append(errs, validateNotNegative(int64(s.Guests), path.Child("guests"))...)
 	errs = append(errs, validateWarmPoolStatus(s.WarmPool, path.Child("warmPool"))...)
 	errs = append(errs, validateKeptDisksStatus(s.KeptDisks, path.Child("keptDisks"))...)
+	for host, free := range s.FreeStorage {
+		errs = append(errs, validateNotNegative(free.Value(), path.Child("freeStorage").Key(host))...)
+	}
 	if s.DID != "" {
 		errs = append(errs, validation.ValidateDID(s.DID, path.Child("did"))...)
 	}

@@ -228,6 +228,9 @@ func TestComputeOffer(t *testing.T) {
 	want(t, ValidateComputeOfferStatusUpdate(o, newOffer(t)), "", "")
 	o.Status.Offering.CID = "x"
 	want(t, ValidateComputeOfferStatusUpdate(o, newOffer(t)), invalid, "status.offering.cid")
+	o = newOffer(t)
+	o.Status.FreeStorage = map[string]resource.Quantity{"full": {}, "wrong": resource.MustParse("-1Gi")}
+	want(t, ValidateComputeOfferStatusUpdate(o, newOffer(t)), invalid, "status.freeStorage[wrong]")
 }
 
 func TestInvalidNameShowsAnExample(t *testing.T) {

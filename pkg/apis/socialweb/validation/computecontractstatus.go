@@ -35,6 +35,9 @@ func ValidateComputeContractStatusUpdate(c, old *socialweb.ComputeContract) fiel
 	errs = append(errs, validateHostKeys(s.SSHHostKeys, path.Child("sshHostKeys"))...)
 	errs = append(errs, validateAttempt(s.Attempt, old.Status.Attempt, path.Child("attempt"))...)
 	errs = append(errs, validateGuestDataStatus(s.Data, path.Child("data"))...)
+	for i, port := range s.ClosedPorts {
+		errs = append(errs, validatePort(port, path.Child("closedPorts").Index(i))...)
+	}
 	if bad := validateEnum(s.Phase, computePhases, path.Child("phase")); bad != nil {
 		return append(errs, bad...)
 	}

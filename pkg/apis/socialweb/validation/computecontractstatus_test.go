@@ -46,6 +46,7 @@ func TestValidateComputeContractStatusUpdate(t *testing.T) {
 		{"valid", socialweb.ComputeHeld, func(*status) {}, "", ""},
 		{"phase only", socialweb.ComputePending, func(s *status) { *s = status{Phase: socialweb.ComputePending} }, "", ""},
 		{"negative generation", socialweb.ComputeHeld, func(s *status) { s.ObservedGeneration = -1 }, field.ErrorTypeInvalid, "status.observedGeneration"},
+		{"invalid closed port", socialweb.ComputeHeld, func(s *status) { s.ClosedPorts = []int32{80, 65536} }, field.ErrorTypeInvalid, "status.closedPorts[1]"},
 		{"no phase", socialweb.ComputeHeld, func(s *status) { s.Phase = "" }, field.ErrorTypeNotSupported, "status.phase"},
 		{"unknown phase", socialweb.ComputeHeld, func(s *status) { s.Phase = "Deployed" }, field.ErrorTypeNotSupported, "status.phase"},
 		{"handle as winner", socialweb.ComputeHeld, func(s *status) { s.Winner = "bob.example.com" }, field.ErrorTypeInvalid, "status.winner"},
