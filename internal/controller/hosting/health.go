@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -41,6 +42,9 @@ type healthReconciler struct {
 	providers map[string]provider.Provider
 	host      string
 	clock     clock.PassiveClock
+
+	// reconciled has the poolKeys of the offers whose status this process has brought up to date.
+	reconciled sync.Map
 }
 
 // warner is a provider that reports when its host is short of a resource. Each warning is nil if it is not.
@@ -54,6 +58,7 @@ type warner interface {
 func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt time.Time, err error) {
 	o := r.offer(k)
 	if o == nil {
+		r.reconciled.Delete(k)
 		return time.Time{}, nil
 	}
 	problems := map[string]*provider.Problem{}
@@ -92,21 +97,24 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 		}
 	}
 	if p != nil {
-		r.reportFreeStorage(ctx, p, &next.Status)
+		r.reportFreeStorage(ctx, k, p, &next.Status)
 	}
 	if reporter, ok := p.(provider.PlatformReporter); ok {
 		next.Status.Platforms = decision.Platforms(o, host, reporter.Platform)
 	} else if p != nil {
 		next.Status.Platforms = nil
 	}
-	if equality.Semantic.DeepEqual(next.Status, o.Status) {
-		return requeueAt, nil
+	if !equality.Semantic.DeepEqual(next.Status, o.Status) {
+		if err := r.updateStatus(ctx, k, next); err != nil {
+			return requeueAt, framework.IgnoreGone(err)
+		}
 	}
-	return requeueAt, framework.IgnoreGone(r.updateStatus(ctx, k, next))
+	r.reconciled.Store(k, true)
+	return requeueAt, nil
 }
 
 // reportFreeStorage rounds its value, so that the status rarely changes.
-func (r *healthReconciler) reportFreeStorage(ctx context.Context, p provider.Provider, status *v1alpha1.ComputeOfferStatus) {
+func (r *healthReconciler) reportFreeStorage(ctx context.Context, k poolKey, p provider.Provider, status *v1alpha1.ComputeOfferStatus) {
 	const gib = 1 << 30
 	delete(status.FreeStorage, r.host)
 	w, warns := p.(warner)
@@ -114,7 +122,8 @@ func (r *healthReconciler) reportFreeStorage(ctx context.Context, p provider.Pro
 		return
 	}
 	if bytes, known := w.FreeBytes(ctx); known {
-		if status.FreeStorage == nil {
+		// A host that starts removes the values of renamed and retired hosts. The running ones add theirs again at once.
+		if _, running := r.reconciled.Load(k); !running || status.FreeStorage == nil {
 			status.FreeStorage = map[string]apiresource.Quantity{}
 		}
 		status.FreeStorage[r.host] = *apiresource.NewQuantity((bytes+gib-1)/gib*gib, apiresource.BinarySI)

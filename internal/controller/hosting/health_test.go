@@ -2,6 +2,8 @@ package hosting
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -90,4 +92,28 @@ func TestAWarningLeavesTheProviderReady(t *testing.T) {
 	require.Equal(t, "3Gi", new(offer.Status.FreeStorage[""]).String())
 	require.Empty(t, failing(&warningProvider{}))
 	require.Empty(t, offer.Status.FreeStorage)
+}
+
+func TestOnlyRunningHostsKeepTheirFreeStorage(t *testing.T) {
+	offer := &v1alpha1.ComputeOffer{}
+	start := func(host string) (reconcile func() []string) {
+		r := &healthReconciler{
+			providers: map[string]provider.Provider{"": &warningProvider{disk: &provider.Problem{Code: "Disk"}}},
+			host:      host, clock: clocktesting.NewFakePassiveClock(time.Now()),
+			offer:        func(poolKey) *v1alpha1.ComputeOffer { return offer },
+			updateStatus: func(_ context.Context, _ poolKey, o *v1alpha1.ComputeOffer) error { offer = o; return nil },
+		}
+		return func() []string {
+			_, err := r.Reconcile(t.Context(), poolKey{})
+			require.NoError(t, err)
+			return slices.Sorted(maps.Keys(offer.Status.FreeStorage))
+		}
+	}
+	other, old, renamed := start("other"), start("old"), start("renamed")
+	other()
+	old()
+	require.Equal(t, []string{"old", "other"}, other())
+	renamed()
+	require.Equal(t, []string{"other", "renamed"}, other())
+	require.Equal(t, []string{"other", "renamed"}, renamed())
 }
