@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-f9dd9d33.computecontracts.socialweb.computer
+    schema: v1alpha1-d8412286.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

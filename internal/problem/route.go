@@ -80,6 +80,8 @@ func (w *Workspace) RouteFaults(d *view.Deployment, r v1alpha1.Route) (faults []
 		case !slices.Contains(g.Current.Status.ClosedPorts, r.Port):
 		case closed.Reason == fault.ReasonPortSpeaksTLS:
 			faults = append(faults, fmt.Sprintf("port %d speaks only TLS, but the gateway sends plain HTTP", r.Port))
+		case r.Port != g.Current.Status.ClosedPorts[0]: // The reason describes only the first port.
+			faults = append(faults, fmt.Sprintf("port %d is closed, or speaks only TLS", r.Port))
 		default:
 			faults = append(faults, fmt.Sprintf("nothing listens at port %d on the guest's loopback interface", r.Port))
 		}

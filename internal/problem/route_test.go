@@ -49,9 +49,11 @@ func TestAClosedPortIsAFaultOfItsGuestsRoutes(t *testing.T) {
 	assert.Equal(t, []string{"nothing listens"}, w.RouteFaults(d, route))
 	assert.Empty(t, w.RouteFaults(d, v1alpha1.Route{Contract: "other"}))
 	cc.Status.ClosedPorts = []int32{81, 82}
-	for port, faults := range map[int32]int{80: 0, 81: 1, 82: 1} {
+	for port, faults := range map[int32][]string{
+		80: nil, 81: {"nothing listens at port 81 on the guest's loopback interface"}, 82: {"port 82 is closed, or speaks only TLS"},
+	} {
 		route.Port = port
-		assert.Len(t, w.RouteFaults(d, route), faults, port)
+		assert.Equal(t, faults, w.RouteFaults(d, route))
 	}
 	cc.Status.Conditions[0].Reason, route.Port = fault.ReasonPortSpeaksTLS, 82
 	assert.Equal(t, []string{"port 82 speaks only TLS, but the gateway sends plain HTTP"}, w.RouteFaults(d, route))

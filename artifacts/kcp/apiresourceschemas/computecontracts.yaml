@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-f9dd9d33.computecontracts.socialweb.computer
+  name: v1alpha1-d8412286.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -718,8 +718,8 @@ spec:
                 to which the condition Healthy applies.
               type: string
             closedPorts:
-              description: closedPorts lists the ports of routes that have the fault
-                which the condition RoutesOpen reports.
+              description: closedPorts lists the ports of routes that accept no plain
+                HTTP. RoutesOpen describes the first.
               items:
                 format: int32
                 type: integer

@@ -14,6 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/guest/client/httpprobe"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -96,6 +98,8 @@ type monitor struct {
 	stop    func()
 	// readReport reads the guest's report over a connection that an attempt uses.
 	readReport func(context.Context, Reporter)
+	// knownTLS lists the ports that an earlier monitor has found to speak only TLS.
+	knownTLS []int32
 
 	mu            sync.Mutex
 	checks, ports []Result
@@ -108,6 +112,9 @@ func monitorsWith[C Guest](pool *guestlogin.Pool[C], enqueue func(key), readRepo
 		m := &monitor{plan: planFor(c), locks: &pool.Locks, changed: func() { enqueue(key(cache.MetaObjectToName(c))) }}
 		m.borrow = func(ctx context.Context) (Guest, func(), error) { return pool.Borrow(ctx, c) }
 		m.readReport = func(ctx context.Context, conn Reporter) { readReport(ctx, c, conn) }
+		if compute.Reason(c, v1alpha1.ConditionRoutesOpen) == fault.ReasonPortSpeaksTLS {
+			m.knownTLS = c.Status.ClosedPorts
+		}
 		m.start(ctx, startingSince)
 		return m
 	}
@@ -191,7 +198,7 @@ func (m *monitor) grace(err error, began time.Time) time.Duration {
 func (m *monitor) watchPort(ctx context.Context, i int) {
 	check := &v1alpha1.Check{FailureThreshold: portFailureThreshold}
 	port := int(m.plan.ports[i])
-	var t tally
+	t := tally{Result: Result{SpeaksTLS: slices.Contains(m.knownTLS, m.plan.ports[i])}}
 	var probeDue time.Time
 	listens := func(g Guest) error {
 		ctx, cancel := context.WithTimeout(ctx, seconds(defaultTimeoutSeconds))

@@ -255,7 +255,18 @@ func TestSilenceSaysNothingAboutTLS(t *testing.T) {
 		require.Empty(t, reasonWhile(true))
 		require.Equal(t, fault.ReasonPortSpeaksTLS, reasonWhile(false))
 		require.Equal(t, fault.ReasonPortSpeaksTLS, reasonWhile(true))
+		w.restart()
+		require.Equal(t, fault.ReasonPortSpeaksTLS, reasonWhile(true))
+		w.speaksTLS = false
+		require.Empty(t, reasonWhile(false))
 	})
+}
+
+func TestAClosedPortHidesNoPortThatSpeaksOnlyTLS(t *testing.T) {
+	c := &v1alpha1.ComputeContract{}
+	reportPorts(c, []int32{80, 443, 8080}, []Result{{Verdict: Passing}, {Verdict: Failing, SpeaksTLS: true}, {Verdict: Failing}})
+	require.Equal(t, v1alpha1.ReasonPortClosed, compute.Reason(c, v1alpha1.ConditionRoutesOpen))
+	require.Equal(t, []int32{8080, 443}, c.Status.ClosedPorts)
 }
 
 func TestFailureOutlastsARestartAndAStop(t *testing.T) {

@@ -88,7 +88,7 @@ func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []Result) {
 	}
 	switch {
 	case len(closed) > 0:
-		fail(v1alpha1.ReasonPortClosed, closed, "but nothing listens there on the guest's loopback interface")
+		fail(v1alpha1.ReasonPortClosed, append(closed, secure...), "but nothing listens there on the guest's loopback interface")
 	case len(secure) > 0:
 		fail(fault.ReasonPortSpeaksTLS, secure, "which speaks only TLS, but the gateway sends plain HTTP")
 	case allPass(results):

@@ -186,7 +186,7 @@ type ComputeContractStatus struct {
 	// unhealthySince is set if the checks were failing when they started over, for example at a restart. It is
 	// removed when they pass.
 	UnhealthySince *metav1.Time
-	// closedPorts lists the ports of routes that have the fault which the condition RoutesOpen reports.
+	// closedPorts lists the ports of routes that accept no plain HTTP. RoutesOpen describes the first.
 	ClosedPorts []int32
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
 	UserDataKeepsRunning bool

@@ -12,6 +12,7 @@ import (
 	version "k8s.io/apimachinery/pkg/version"
 	common "k8s.io/kube-openapi/pkg/common"
 	spec "k8s.io/kube-openapi/pkg/validation/spec"
+
 	v1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	socialwebv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -6127,7 +6128,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "closedPorts lists the ports of routes that have the fault which the condition RoutesOpen reports.",
+							Description: "closedPorts lists the ports of routes that accept no plain HTTP. RoutesOpen describes the first.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{

@@ -254,7 +254,7 @@ type ComputeContractStatus struct {
 	// removed when they pass.
 	// +optional
 	UnhealthySince *metav1.Time `json:"unhealthySince,omitempty"`
-	// closedPorts lists the ports of routes that have the fault which the condition RoutesOpen reports.
+	// closedPorts lists the ports of routes that accept no plain HTTP. RoutesOpen describes the first.
 	// +optional
 	// +listType=set
 	ClosedPorts []int32 `json:"closedPorts,omitempty"`

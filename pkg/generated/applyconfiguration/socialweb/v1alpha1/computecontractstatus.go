@@ -5,6 +5,7 @@ package v1alpha1
 import (
 	v1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metav1 "k8s.io/client-go/applyconfigurations/meta/v1"
+
 	socialwebv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -60,7 +61,7 @@ type ComputeContractStatusApplyConfiguration struct {
 	// unhealthySince is set if the checks were failing when they started over, for example at a restart. It is
 	// removed when they pass.
 	UnhealthySince *v1.Time `json:"unhealthySince,omitempty"`
-	// closedPorts lists the ports of routes that have the fault which the condition RoutesOpen reports.
+	// closedPorts lists the ports of routes that accept no plain HTTP. RoutesOpen describes the first.
 	ClosedPorts []int32 `json:"closedPorts,omitempty"`
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
 	UserDataKeepsRunning *bool `json:"userDataKeepsRunning,omitempty"`
