@@ -305,14 +305,15 @@ func TestDropDamagedRequiresAnIntactNewestBackup(t *testing.T) {
 	f := newFixture(t)
 	lost, shared := noise(1, 1000), files{"shared": noise(2, 1000)}
 	first := f.backup(files{"lost": lost, "shared": shared["shared"]})
-	f.backup(files{"lost": lost})
+	second := f.backup(files{"lost": lost})
 	f.corrupt(f.packOf(format.DataBlob, format.Hash([]byte(lost))))
 	require.ErrorIs(t, f.checkForMonth(), ErrDamaged)
 	require.ErrorIs(t, f.open().Prune(t.Context(), Policy{DropDamaged: true}), ErrDamaged)
 	require.Len(t, f.snapshots(), 2)
 
 	intact := f.backup(shared)
-	require.ErrorContains(t, f.open().Prune(t.Context(), Policy{DropDamaged: true, Keep: []format.ID{first.ID}}), first.ID.Short())
+	require.ErrorContains(t, f.open().Prune(t.Context(), Policy{}), "2 of its backups: "+second.ID.Short()+", "+first.ID.Short())
+	require.ErrorContains(t, f.open().Prune(t.Context(), Policy{DropDamaged: true, Keep: []format.ID{first.ID}}), "1 of its backups: "+first.ID.Short())
 	require.Len(t, f.snapshots(), 2)
 
 	require.NoError(t, f.open().Prune(t.Context(), Policy{DropDamaged: true}))

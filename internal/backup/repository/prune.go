@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
@@ -90,9 +91,22 @@ func (p *pruner) run(ctx context.Context, policy Policy) error {
 		}
 	}
 	if len(damaged) > 0 {
-		return fmt.Errorf("%w: data is missing from %d of its backups, of which %s is the newest", ErrDamaged, len(damaged), damaged[0].Short())
+		return damagedSnapshots(damaged)
 	}
 	return nil
+}
+
+// damagedSnapshots names the snapshots that lack data, so that a user can decide whether to drop them. The newest is first.
+func damagedSnapshots(ids []format.ID) error {
+	const maxNamed = 20
+	var names []string
+	for _, id := range ids[:min(len(ids), maxNamed)] {
+		names = append(names, id.Short())
+	}
+	if len(ids) > maxNamed {
+		names = append(names, "and older ones")
+	}
+	return fmt.Errorf("%w: data is missing from %d of its backups: %s", ErrDamaged, len(ids), strings.Join(names, ", "))
 }
 
 // dropDamaged removes snapshots and starts over, because their blobs no longer count as used.

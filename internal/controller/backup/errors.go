@@ -136,11 +136,16 @@ func unreadable(c *v1alpha1.ComputeContract, err error) *problem {
 
 // raiseLimitCommand returns the command that makes room for a number of bytes and their history.
 func raiseLimitCommand(c *v1alpha1.ComputeContract, bytes int64) string {
+	return command(c, "resize", fmt.Sprint("--max-backup-size ", units.Bytes(compute.BackupLimitFor(bytes))))
+}
+
+// command returns a command of the plugin for a contract's guest, which a user can paste.
+func command(c *v1alpha1.ComputeContract, verb, flags string) string {
 	name := c.Spec.Backup.Repository
 	if view.IsType(path.Dir(name)) {
 		name = "infra/" + name
 	}
-	return fmt.Sprintf("`kubectl infra resize %s --max-backup-size %s`", name, units.Bytes(compute.BackupLimitFor(bytes)))
+	return fmt.Sprintf("`kubectl infra %s %s %s`", verb, name, flags)
 }
 
 func dataTooLarge(c *v1alpha1.ComputeContract, err error) *problem {

@@ -179,6 +179,9 @@ func (p *pass) dropDamaged(ctx context.Context) error {
 	policy := p.policy()
 	policy.DropDamaged = true
 	if err := errors.Join(p.repo.Prune(ctx, policy), p.list(ctx)); err != nil {
+		if full := compute.LastFullBackup(p.data().Backups, p.c.Spec.Data, p.Clock.Now()); full != nil && errors.Is(err, repository.ErrDamaged) {
+			return problemf(v1alpha1.ReasonRepositoryDamaged, "%v; this command never drops the last full backup: %s", err, full)
+		}
 		return err
 	}
 	if err := p.repo.Check(ctx); err != nil {

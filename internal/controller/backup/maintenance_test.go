@@ -215,6 +215,37 @@ func TestABackupThatHasMetDamageIsNoSuccessBeforeACheck(t *testing.T) {
 	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
 }
 
+// A stop or a move does not wait for a check, so its backup must not depend on a lost pack.
+func TestAGuestsLastBackupSendsLostDataAgain(t *testing.T) {
+	for name, cause := range map[string]func(*v1alpha1.ComputeContract){
+		"stop": func(c *v1alpha1.ComputeContract) {
+			c.Spec.PowerState, c.Generation = v1alpha1.PowerStopped, 2
+			condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonBackingUp)(c)
+		},
+		"move":    role(v1alpha1.DataFenced),
+		"release": release,
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, content := newWorld(t), noise(1, 20<<10)
+			w.serve("a", content)
+			w.loseLargePacks()
+			w.change("a", cause)
+			require.Equal(t, "1:"+content, w.newest())
+		})
+	}
+}
+
+func (w *world) loseLargePacks() {
+	lost := 0
+	for name, content := range w.files.Files() {
+		if strings.Contains(name, "/data/") && len(content) > 10<<10 {
+			require.NoError(w.t, w.files.Remove(w.t.Context(), name))
+			lost++
+		}
+	}
+	require.Positive(w.t, lost)
+}
+
 // The guest no longer has the lost data, so no backup can repair the snapshot that contains it.
 func TestDamagedBackupsAreDroppedOnlyOnRequest(t *testing.T) {
 	w := newWorld(t)
@@ -230,11 +261,7 @@ func TestDamagedBackupsAreDroppedOnlyOnRequest(t *testing.T) {
 		return ids
 	}
 	damaged := ids()[1]
-	for name, content := range w.files.Files() {
-		if strings.Contains(name, "/data/") && len(content) > 10<<10 {
-			require.NoError(t, w.files.Remove(t.Context(), name))
-		}
-	}
+	w.loseLargePacks()
 	w.wait(time.Hour)
 	request := func(drop, token string) {
 		w.change("a", func(c *v1alpha1.ComputeContract) {
@@ -244,12 +271,14 @@ func TestDamagedBackupsAreDroppedOnlyOnRequest(t *testing.T) {
 	}
 	a.Warning = "a socket was skipped"
 	request("an earlier request", "plain")
-	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged, a.Warning)
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged, a.Warning, damaged[:8])
 
 	w.rent("b", role(v1alpha1.DataStandby))
 	w.settle()
 	request("during a move", "during a move")
 	require.Contains(t, w.data("a").LastRequest.Error, "during a move")
+	w.change("b", annotate(v1alpha1.AnnotationBackup, "now"))
+	require.Contains(t, w.data("b").LastRequest.Error, "`kubectl infra move shop/db --abort`")
 	w.change("b", end)
 	require.Contains(t, ids(), damaged)
 
@@ -262,4 +291,14 @@ func TestDamagedBackupsAreDroppedOnlyOnRequest(t *testing.T) {
 	w.wait(time.Hour)
 	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
 	w.equal("the newest backup", w.newest(), "1:after")
+}
+
+func TestDroppingExplainsWhyItSparesTheLastFullBackup(t *testing.T) {
+	w := newWorld(t)
+	w.serve("a", noise(1, 2<<20)).Files[dataPath] = "little"
+	w.loseLargePacks()
+	w.wait(time.Hour)
+	w.change("a", annotate(annotation.DropDamagedBackups, "drop"), annotate(v1alpha1.AnnotationBackup, "drop"))
+	require.Regexp(t, "never drops the last full backup: the data has shrunk .* kept until", w.data("a").LastRequest.Error)
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryDamaged)
 }

@@ -57,7 +57,7 @@ func (p *pass) choose(ctx context.Context, final string) (choice, error) {
 	}
 	chosen, err := chooseSnapshot(p.snapshots, p.c.Spec.Data)
 	if err != nil {
-		return chosen, problemf(v1alpha1.ReasonInconsistent, "%v; choose one with `kubectl infra restore --from ID`, or set data.from", err)
+		return chosen, problemf(v1alpha1.ReasonInconsistent, "%v; choose one with %s, or set data.from", err, command(p.c, "restore", "--from ID"))
 	}
 	return chosen, nil
 }

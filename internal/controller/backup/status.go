@@ -205,7 +205,7 @@ func (p *pass) refuseRequests() {
 	case compute.Ended(p.c) || compute.ReleaseRequested(p.c):
 		p.answer("", "the guest is being released, or has ended")
 	case p.c.Spec.DataRole != v1alpha1.DataActive:
-		p.answer("", "the guest is "+string(p.c.Spec.DataRole)+"; wait for the move to end, or run `kubectl infra move --abort`")
+		p.answer("", "the guest is "+string(p.c.Spec.DataRole)+"; wait for the move to end, or run "+command(p.c, "move", "--abort"))
 	case !compute.HasGuest(p.c) || !compute.OwnsData(p.c) && !p.memory.configured:
 		p.answer("", "the guest does not have its data yet; see the condition Restored")
 	case offline(p.c) != nil:

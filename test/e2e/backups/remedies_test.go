@@ -150,6 +150,23 @@ func TestTheCommandsOfAProblemEndIt(t *testing.T) {
 			o.Shell("kubectl infra ssh web -- mv /srv/notes /srv/aside && ! kubectl infra backup web")
 			o.obey(v1alpha1.ReasonPathMissing, func() { o.ssh("web", "mv /srv/aside /srv/notes") })
 		},
+		"RepositoryDamaged": func(t *testing.T, o *owner) {
+			g := o.startNotesGuest()
+			o.ssh("web", "head -c 1M /dev/urandom >/srv/notes/large")
+			damaged := o.backUp("web", g)[:8]
+			o.ssh("web", "head -c 1M /dev/urandom >/srv/notes/large && echo kept >>/srv/notes/log")
+			intact := o.backUp("web", g)[:8]
+			o.Shell("find data/backups/default/web/front/data -type f -size +500k -delete && kubectl infra backup web")
+			o.Shell(o.awaitStatus(1, damaged)[0].CommandLine("kubectl infra", ""))
+			require.Contains(t, o.Run(t, "infra", "backups", "web"), damaged)
+
+			require.Contains(t, o.typeInto("kubectl infra backup web --drop-damaged", "y\n"), damaged)
+			o.awaitStatus(0, "")
+			require.NotContains(t, o.Run(t, "infra", "backups", "web"), damaged)
+			o.Shell("kubectl infra restore web --yes --from " + intact)
+			o.awaitGuest("web", g)
+			require.Contains(t, o.notes("web"), "kept")
+		},
 		"MoveBlocked": func(_ *testing.T, o *owner) {
 			o.startNotesGuest()
 			o.Shell("! kubectl infra move web --timeout 2s --to " + o.hostDIDs()[1])
