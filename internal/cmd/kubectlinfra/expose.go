@@ -262,16 +262,15 @@ func (o *exposeOptions) expose(ctx context.Context, f *factory, c *client.Client
 	for _, warning := range warnings {
 		fmt.Fprintln(o.Err, "Warning: "+warning)
 	}
-	errs := []error{portErr}
-	for _, e := range exposed {
-		var nameErr error
-		if portErr == nil {
-			nameErr = o.awaitName(ctx, c, e.Route, e.address)
-		}
-		if portErr != nil || nameErr != nil {
+	errs, nameErrs := []error{portErr}, make([]error, len(exposed))
+	if portErr == nil {
+		nameErrs = o.awaitNames(ctx, c, exposed)
+	}
+	for i, e := range exposed {
+		if portErr != nil || nameErrs[i] != nil {
 			e.note = "The route stays, and works as soon as you have removed the cause below. Its address is:"
 		}
-		errs = append(errs, o.printURL(e.Route, e.note, e.address), nameErr)
+		errs = append(errs, o.printURL(e.Route, e.note, e.address), nameErrs[i])
 	}
 	return errors.Join(errs...)
 }

@@ -7,7 +7,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,34 +56,45 @@ func readRepos(ctx context.Context, c *client.Client) ([]v1alpha1.AtprotoRepo, e
 	return list.Items, nil
 }
 
-// awaitName waits until a route answers over HTTPS, if the gateway obtains its own certificates. The link is the
-// route's URL, or a new link to it.
-func (o *exposeOptions) awaitName(ctx context.Context, c *client.Client, r client.Route, link string) error {
+// awaitNames waits until the routes answer over HTTPS, if the gateway obtains its own certificates. The names share one
+// timeout. The result has one error or nil for each route.
+func (o *exposeOptions) awaitNames(ctx context.Context, c *client.Client, exposed []exposure) []error {
+	errs := make([]error, len(exposed))
 	if o.timeout <= 0 {
-		return nil
+		return errs
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	repos, err := readRepos(ctx, c)
 	if !view.ObtainsCertificates(repos) {
-		return err
+		return slices.Repeat([]error{err}, len(exposed))
 	}
-	fmt.Fprintf(o.Err, "Waiting until %s answers.\n", r.Host)
-	_, token, _ := strings.Cut(link, "?token=")
-	w := nameWait{host: r.Host, earlier: view.CertificateFailure(repos, r.Host)}
-	err = wait.PollUntilContextCancel(ctx, namePollInterval, true, func(ctx context.Context) (bool, error) {
-		visit := visitName(ctx, r.URL, token)
+	var waiting sync.WaitGroup
+	for i, e := range exposed {
+		fmt.Fprintf(o.Err, "Waiting until %s answers.\n", e.Host)
+		waiting.Go(func() { errs[i] = o.awaitName(ctx, c, e, view.CertificateFailure(repos, e.Host)) })
+	}
+	waiting.Wait()
+	for i, e := range exposed {
+		if errs[i] == nil {
+			fmt.Fprintf(o.Err, "%s answers over HTTPS.\n", e.Host)
+		}
+	}
+	return errs
+}
+
+func (o *exposeOptions) awaitName(ctx context.Context, c *client.Client, e exposure, earlier *v1alpha1.CertificateFailure) error {
+	_, token, _ := strings.Cut(e.address, "?token=")
+	w := nameWait{host: e.Host, earlier: earlier}
+	err := wait.PollUntilContextCancel(ctx, namePollInterval, true, func(ctx context.Context) (bool, error) {
+		visit := visitName(ctx, e.URL, token)
 		repos, _ := readRepos(ctx, c) // In an outage, the visit alone decides.
-		return ctx.Err() == nil && w.observe(visit, view.CertificateFailure(repos, r.Host), o.Clock.Now()), nil
+		return ctx.Err() == nil && w.observe(visit, view.CertificateFailure(repos, e.Host), o.Clock.Now()), nil
 	})
-	switch {
-	case w.cause != nil:
-		return w.cause
-	case err != nil:
-		return fmt.Errorf("%s has not answered: to see why, run: kubectl infra status (%w)", r.Host, err)
+	if w.cause == nil && err != nil {
+		return fmt.Errorf("%s has not answered: to see why, run: kubectl infra status (%w)", e.Host, err)
 	}
-	fmt.Fprintf(o.Err, "%s answers over HTTPS.\n", r.Host)
-	return nil
+	return w.cause
 }
 
 // nameWait decides when the wait for a name is over.

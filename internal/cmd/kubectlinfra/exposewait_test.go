@@ -2,14 +2,18 @@ package kubectlinfra
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/rest"
+	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
@@ -86,8 +90,32 @@ func TestOnlyAMissingPermissionSkipsTheWaitForAName(t *testing.T) {
 		defer server.Close()
 		c, err := client.New(&rest.Config{Host: server.URL})
 		require.NoError(t, err)
-		return (&exposeOptions{timeout: time.Minute}).awaitName(t.Context(), c, client.Route{}, "")
+		return (&exposeOptions{timeout: time.Minute}).awaitNames(t.Context(), c, []exposure{{}})[0]
 	}
 	require.NoError(t, await(http.StatusForbidden))
 	require.ErrorContains(t, await(http.StatusServiceUnavailable), "the state of the certificates is unknown")
+}
+
+// The first name answers only after the second one has been visited.
+func TestNamesAreAwaitedTogether(t *testing.T) {
+	t.Parallel()
+	var visited atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/second/.infra/" {
+			visited.Store(true)
+		}
+		if strings.HasSuffix(r.URL.Path, "/.infra/") && visited.Load() {
+			w.Header().Set(proxy.ErrorHeader, "NotFound")
+		}
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"items": [{"status": {"https": {}}}]}`)
+	}))
+	t.Cleanup(server.Close)
+	c, err := client.New(&rest.Config{Host: server.URL})
+	require.NoError(t, err)
+	var out strings.Builder
+	o := &exposeOptions{Streams: Streams{Err: &out, Clock: clock.RealClock{}}, timeout: time.Minute}
+	exposed := []exposure{{Route: client.Route{URL: server.URL + "/first/"}}, {Route: client.Route{URL: server.URL + "/second/"}}}
+	require.Equal(t, []error{nil, nil}, o.awaitNames(t.Context(), c, exposed))
+	require.Equal(t, 2, strings.Count(out.String(), "answers over HTTPS"))
 }
