@@ -3,6 +3,7 @@ package kubectlinfra
 import (
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
@@ -53,9 +54,17 @@ func (p *progress) showIfLasting(obstacle string) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.obstacle == obstacle {
-			p.printLocked("Waiting: " + obstacle)
+			p.printLocked(waitingLine(obstacle))
 		}
 	})
+}
+
+// waitingLine introduces an obstacle, unless its text already does.
+func waitingLine(obstacle string) string {
+	if rest, found := strings.CutPrefix(obstacle, "waiting "); found {
+		return "Waiting " + rest
+	}
+	return "Waiting: " + obstacle
 }
 
 func (p *progress) printLocked(message string) {
