@@ -94,7 +94,7 @@ func checkRoom(offer *HostOffer, contract *v1alpha1.Contract, restored int64) er
 	if exceeded := ExceededLimits("capacity", o.Spec.Capacity, needed); exceeded != nil {
 		return fmt.Errorf("your own offer has no room for the guest: %s\n%s", strings.Join(exceeded, "; "), CapacityAdvice(o, needed))
 	}
-	if restored < systemBytes { // The host keeps that much free for each new guest.
+	if fitsAnyHost(restored) {
 		return nil
 	}
 	return CheckDisk(o, restored)
@@ -102,6 +102,9 @@ func checkRoom(offer *HostOffer, contract *v1alpha1.Contract, restored int64) er
 
 // systemBytes is the least that the system of a new guest takes on its host's disk.
 const systemBytes = 1 << 30
+
+// fitsAnyHost reports whether data fits into the space that a host keeps free for each new guest.
+func fitsAnyHost(bytes int64) bool { return bytes < systemBytes }
 
 // CheckDisk returns an error if new guests with the given bytes of data would fill the disks of an offer's hosts.
 func CheckDisk(o *hostingv1.ComputeOffer, data ...int64) error {
@@ -126,7 +129,7 @@ func CheckDisk(o *hostingv1.ComputeOffer, data ...int64) error {
 
 // checkOwnDisk is like CheckOwnRoom for the data that a replacement restores. Hosts admit a guest without knowing its data.
 func (c *Client) checkOwnDisk(ctx context.Context, contract *v1alpha1.Contract, bytes int64, o *DataOptions) error {
-	if bytes < systemBytes { // The host keeps that much free for each new guest.
+	if fitsAnyHost(bytes) {
 		return nil
 	}
 	offer := c.soleOwnOffer(ctx, contract.BidderDIDs)

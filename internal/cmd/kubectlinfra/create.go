@@ -34,7 +34,7 @@ type createOptions struct {
 	output        string
 	// contract is the part of the name after a slash, or "".
 	contract string
-	// sourceBytes is the size of the backup that source has found, or 0.
+	// sourceBytes is the size of the backup that --from names, or 0.
 	sourceBytes int64
 }
 
@@ -170,6 +170,9 @@ func (o *createOptions) withData(ctx context.Context, f *factory, lasting *clien
 	if lasting.From, err = o.source(ctx, f); err != nil {
 		return nil, fmt.Errorf("--from: %w", err)
 	}
+	if lasting.From != nil {
+		o.sourceBytes = lasting.From.Backup.Size
+	}
 	for _, warning := range lasting.DataWarnings() {
 		fmt.Fprintln(o.Err, "Warning: "+warning)
 	}
@@ -193,11 +196,7 @@ func (o *createOptions) source(ctx context.Context, f *factory) (*client.BackupR
 	if err != nil {
 		return nil, err
 	}
-	found, err := c.FindBackup(ctx, client.DeclaredGuest{}, o.from, data)
-	if err == nil {
-		o.sourceBytes = found.Backup.Size
-	}
-	return found, err
+	return c.FindBackup(ctx, client.DeclaredGuest{}, o.from, data)
 }
 
 // awaitData waits until the guest has its data, and says if that data comes from an earlier guest.

@@ -78,6 +78,7 @@ func (r *deployRun) newInfra(ctx context.Context, guest client.GuestOptions, por
 		o.DataPaths = source.Deployment.Declared(source.Contract).Data.Paths
 	}
 	if o.From != nil {
+		r.sourceBytes = o.From.Backup.Size
 		r.warn("the copy has the original's data and can reach the internet, so it may send the same mail and call the same webhooks; "+
 			"if you have not switched those off, for example with --env-file, run kubectl infra stop %s", r.args())
 	}
