@@ -229,7 +229,7 @@ func TestRevocationSparesOtherLinks(t *testing.T) {
 // The API cannot sign certificates. The gateway must keep its connection, and must log in again after
 // both the guest and the API have returned.
 func TestOutageAndRestart(t *testing.T) {
-	w := start(t)
+	w := startWith(t, func(g *Gateway) { g.holdTimeout = 5 * time.Second }) // The hold must outlast a login on a busy machine.
 	stream := w.socket(header)
 	w.apiDown.Store(true)
 	w.echo(w.socket(header))

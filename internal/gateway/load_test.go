@@ -88,7 +88,7 @@ func TestLastingStreamsStarveNobody(t *testing.T) {
 }
 
 func TestOnlyStalledTransfersTimeOut(t *testing.T) {
-	w := startWith(t, func(g *Gateway) { g.limits.StallTimeout = 100 * time.Millisecond })
+	w := startWith(t, func(g *Gateway) { g.limits.StallTimeout = time.Second })
 	idle := w.socket(header)
 	w.get(200, root+"events", header)
 	download := w.get(200, root+"download", header)

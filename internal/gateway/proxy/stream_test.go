@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -168,6 +169,16 @@ func TestAStreamThatCannotBeResetEndsItsConnection(t *testing.T) {
 		require.Greater(b, b.charged(), int64(2*windowBytes))
 		b.start("/3000000", 0)
 		require.Zero(b, b.charged())
+	})
+}
+
+func TestASlowResetSparesASocketThatIsNotBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ours, theirs := net.Pipe()
+		s, done := &stream{ResponseWriter: httptest.NewRecorder(), socket: &visitorConn{Conn: ours}}, make(chan struct{})
+		time.AfterFunc(10*resetGrace, func() { close(done) })
+		s.reset(done)
+		require.NoError(t, theirs.SetDeadline(time.Time{}), "the socket is closed")
 	})
 }
 
