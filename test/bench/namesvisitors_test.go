@@ -26,6 +26,9 @@ import (
 
 const galleryImages, galleryRoundTrip, slowDownloads = 200, 50 * time.Millisecond, 750
 
+// galleryLoads is large because single loads vary by more than the goal allows.
+const galleryLoads = 101
+
 var thumbnail = sync.OnceValue(func() []byte {
 	picture := image.NewGray(image.Rect(0, 0, 64, 64))
 	_, _ = rand.Read(picture.Pix)
