@@ -146,7 +146,7 @@ func BenchmarkNames(b *testing.B) {
 		"≤ 1.25", "encryption and copying")
 	secure := e.startSecureGateway(b)
 	row("Page with 200 images in Chromium", "Caddy alone", measure.Turns(b, 2, galleryLoads,
-		gallery(b, secure.Port, v1alpha1.RouteLoginPath+"?token="+routeToken), gallery(b, testcaddy.Start(b, server.Listener.Addr().String()).Port, "/")),
+		gallery(b, secure.Port, v1alpha1.RouteLoginPath+"?token="+routeToken), caddyGallery(b, server.Listener.Addr().String())),
 		"≤ 1.1", "the browser, and SSH to the guest")
 	named = append(named, web.slowVisitors(b, secure, 1), web.slowVisitors(b, secure, 2))
 	direct, behindCaddy := secureEntrances(b, secure)

@@ -42,7 +42,7 @@ func serveGallery(w http.ResponseWriter, r *http.Request) bool {
 	switch r.URL.Path {
 	case "/":
 		visit, _ := strconv.Atoi(r.URL.RawQuery)
-		fmt.Fprint(w, "<!doctype html>")
+		fmt.Fprint(w, "<!doctype html><script>setTimeout(() => stop(), 10000)</script>") // The script ends a stalled load.
 		for i := range galleryImages {
 			fmt.Fprintf(w, `<img width=64 height=64 src="/thumbnail?%d-%d">`, visit, i)
 		}
@@ -64,10 +64,30 @@ func gallery(b *testing.B, port, firstPath string) measure.Side {
 		const loadTime = "performance.getEntriesByType('navigation')[0].loadEventStart"
 		visit++
 		page.Open(fmt.Sprint(origin, "/?", visit))
+		if loaded := testbrowser.Eval[int](page, "[...document.images].filter(i => i.naturalWidth).length"); loaded != galleryImages {
+			page.Close()
+			return 0, fmt.Errorf("only %d of %d images have loaded", loaded, galleryImages)
+		}
 		page.Wait(loadTime)
-		require.Equal(b, galleryImages, testbrowser.Eval[int](page, "[...document.images].filter(i => i.naturalWidth).length"))
 		time.Sleep(time.Second / 2) // The browser finishes drawing before the other side starts.
 		return time.Duration(testbrowser.Eval[float64](page, loadTime) * float64(time.Millisecond)), nil
+	}
+}
+
+// caddyGallery is the baseline. A load through Caddy occasionally stalls, and is then repeated once with a new Caddy and a new
+// browser. A stalled load through the gateway fails the benchmark.
+func caddyGallery(b *testing.B, upstream string) measure.Side {
+	b.Helper()
+	start := func() measure.Side { return gallery(b, testcaddy.Start(b, upstream).Port, "/") }
+	load := start()
+	return func(ctx context.Context, i int) (time.Duration, error) {
+		took, err := load(ctx, i)
+		if err != nil {
+			b.Logf("Repeating a load through Caddy, because %v", err)
+			load = start()
+			return load(ctx, i)
+		}
+		return took, nil
 	}
 }
 
