@@ -50,7 +50,13 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	for _, s := range v.services {
 		// The command run creates its own container, and its further arguments are no services.
 		if m := records[s.name]; m.concluded() && (verb == "run" || !slices.Contains(named, s.name)) {
-			if finished = append(finished, s.name); m.State != migrationSucceeded && !slices.Contains(named, s.name) {
+			finished = append(finished, s.name)
+			switch {
+			case slices.Contains(named, s.name):
+			case createsContainers(verb) && v.sharesVolumes(s):
+				fmt.Fprintf(messages, "Warning: this command can run the migration %s again, because another service mounts its volumes with volumes_from. "+
+					"To avoid that, use start, restart or exec.\n", s.name)
+			case m.State != migrationSucceeded:
 				fmt.Fprintf(messages, "Warning: the migration %s has not succeeded, and this command does not run it again.\n", s.name)
 			}
 		}
@@ -63,15 +69,22 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	return []string{"--file", file}, r.writeJSON(file, override)
 }
 
+// createsContainers applies to the verbs that start services.
+func createsContainers(verb string) bool { return verb != "start" && verb != "restart" }
+
+// sharesVolumes reports whether another service names a service in volumes_from.
+func (v *revision) sharesVolumes(s *service) bool {
+	return slices.ContainsFunc(v.services, func(other *service) bool { return slices.Contains(other.volumeSources(), s.name) })
+}
+
 // withoutMigrations returns the attributes that keep a command from starting some services. Compose recreates a container
 // whose depends_on has changed, so the commands that create containers scale those services to zero instead. That removes their
 // containers, and so is impossible for a service whose volumes another one mounts.
 func (v *revision) withoutMigrations(names []string, verb string) map[string]any {
-	services, creates := map[string]any{}, verb != "start" && verb != "restart"
+	services, creates := map[string]any{}, createsContainers(verb)
 	for _, s := range v.services {
-		mounts := func(other *service) bool { return slices.Contains(other.volumeSources(), s.name) }
 		switch skipped := slices.Contains(names, s.name); {
-		case skipped && creates && !slices.ContainsFunc(v.services, mounts):
+		case skipped && creates && !v.sharesVolumes(s):
 			scaled := map[string]any{"scale": 0}
 			if services[s.name] = scaled; s.attributes["deploy"] != nil { // Only without that attribute, Compose still waits for the dependencies.
 				scaled["deploy"] = map[string]int{"replicas": 0}

@@ -69,6 +69,19 @@ func TestComposeCommandSkipsAMigrationUnlessItNamesIt(t *testing.T) {
 	}
 }
 
+func TestComposeCommandWarnsOfAMigrationThatItCannotSkip(t *testing.T) {
+	g := newGuest(t)
+	g.deploy(services(`migrate: {image: "app:1", command: "exit 0 1"},
+		web: {image: "app:1", volumes_from: [migrate], depends_on: {migrate: {condition: service_completed_successfully}}}`), project.Succeeded)
+	const warning = "run the migration migrate again, because another service mounts its volumes"
+	for command, want := range map[string]string{"up -d": warning, "run web sh": warning, "restart": "^$", "up migrate": "^$"} {
+		var messages strings.Builder
+		_, _, err := g.ComposeCommand(strings.Fields(command), &messages)
+		require.NoError(t, err)
+		require.Regexp(t, want, messages.String(), command)
+	}
+}
+
 func TestReportHasTheNotes(t *testing.T) {
 	p := watchedApplication(t)
 	require.False(t, p.report().RestartRequired)
