@@ -49,8 +49,8 @@ func New(dial func(ctx context.Context, port int) (net.Conn, error), trusted Tru
 
 // Close closes the idle connections to the guest's ports.
 func (p *Proxy) Close() {
-	p.pools.lasting.CloseIdleConnections()
-	p.pools.brief.CloseIdleConnections()
+	p.pools.lasting.closeIdle()
+	p.pools.brief.closeIdle()
 }
 
 // Serve forwards a request to a port. Canceling the request's context closes the stream, even if the

@@ -13,8 +13,9 @@ type firstByte struct {
 
 // settle returns an error if a new connection ends within the duration. The request is then still unsent.
 func settle(conn net.Conn, duration time.Duration) (net.Conn, error) {
+	settled := &guestConn{Conn: conn, turn: make(chan struct{}, 1)}
 	if duration == 0 {
-		return &guestConn{Conn: conn}, nil
+		return settled, nil
 	}
 	read := make(chan firstByte, 1)
 	go func() { // SSH channels have no deadlines. The read ends with the connection at the latest.
@@ -30,5 +31,6 @@ func settle(conn net.Conn, duration time.Duration) (net.Conn, error) {
 		}
 		read <- first
 	}
-	return &guestConn{Conn: conn, firstRead: read}, nil
+	settled.firstRead = read
+	return settled, nil
 }

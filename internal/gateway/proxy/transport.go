@@ -26,7 +26,7 @@ var errReplay = errors.New("the request may have been delivered")
 
 // pools has the connections to a guest. If a service closes an idle connection while a request is on its way, that looks
 // like a crash. The requests that cannot be repeated therefore have a pool whose connections are idle only briefly.
-type pools struct{ lasting, brief *http.Transport }
+type pools struct{ lasting, brief *pool }
 
 // attempt is one delivery of a request. The request's context contains it.
 type attempt struct {
@@ -61,13 +61,13 @@ func newPools(dial func(context.Context, int) (net.Conn, error)) pools {
 		}
 		return settle(conn, a.settleTime)
 	}
-	pool := func(idle time.Duration) *http.Transport {
-		return &http.Transport{
+	newPool := func(idle time.Duration) *pool {
+		return &pool{arriving: map[*attempt]bool{}, transport: &http.Transport{
 			DialContext: connect, Proxy: forbidReplay, DisableCompression: true, MaxResponseHeaderBytes: MaxHeaderBytes,
 			IdleConnTimeout: idle, MaxIdleConns: poolSize, MaxIdleConnsPerHost: poolSize,
-		}
+		}}
 	}
-	return pools{pool(idleTimeout), pool(briefIdleTimeout)}
+	return pools{newPool(idleTimeout), newPool(briefIdleTimeout)}
 }
 
 // forbidReplay keeps net/http from repeating a request on each idle connection in turn. It has no option for that, but it
@@ -94,22 +94,18 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 	// A service with few threads accepts no new connection while the idle ones are open.
-	defer time.AfterFunc(briefIdleTimeout, t.lasting.CloseIdleConnections).Stop()
+	defer time.AfterFunc(briefIdleTimeout, t.lasting.closeIdle).Stop()
 	return deliver(t.brief, r, t.route.SettleTime)
 }
 
 // deliver drops informational (1xx) responses. ReverseProxy would forward any number of them, and
 // would not filter their headers.
-func deliver(pool *http.Transport, r *http.Request, settleTime time.Duration) (*http.Response, error) {
+func deliver(p *pool, r *http.Request, settleTime time.Duration) (*http.Response, error) {
 	if trace := httptrace.ContextClientTrace(r.Context()); trace != nil {
 		trace.Got1xxResponse = nil
 	}
 	a := &attempt{done: r.Context().Done(), settleTime: settleTime}
-	ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
-		a.conn = info.Conn.(*guestConn)
-		a.conn.received.Store(0)
-	}})
-	response, err := pool.RoundTrip(r.WithContext(context.WithValue(ctx, attemptKey{}, a)))
+	response, err := p.roundTrip(r.WithContext(context.WithValue(r.Context(), attemptKey{}, a)), a)
 	if err != nil {
 		return nil, explain(err, r, a.conn)
 	}
@@ -146,6 +142,8 @@ func (e *unansweredError) Unwrap() error { return e.error }
 type guestConn struct {
 	net.Conn
 	received atomic.Int64
+	// turn has an element while a request waits for its response.
+	turn chan struct{}
 	// firstRead, unless it is nil, delivers the result of the read that settle has started.
 	firstRead chan firstByte
 }

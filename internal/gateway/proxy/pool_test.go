@@ -1,0 +1,66 @@
+package proxy
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httptrace"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Each case ends the connection after it has returned to its pool, and before its request has the response.
+func TestAResponseWithoutABodyOutlivesItsConnection(t *testing.T) {
+	send := func(ctx context.Context, p *Proxy, method string) int {
+		w := httptest.NewRecorder()
+		p.Serve(w, httptest.NewRequestWithContext(ctx, method, "/", nil), 80)
+		return w.Code
+	}
+	for name, disturb := range map[string]func(*Proxy, string){
+		"a probe": func(p *Proxy, _ string) { p.Close() },
+		"a canceled request": func(p *Proxy, method string) {
+			ctx, cancel := context.WithCancel(context.Background())
+			defer cancel()
+			defer func() { _ = recover() }() // A canceled request aborts its handler.
+			send(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { cancel() }}), p, method)
+		},
+	} {
+		for _, method := range []string{http.MethodGet, http.MethodDelete} {
+			t.Run(name+" during a "+method, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					p, open := proxyWithoutContent(t)
+					ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{PutIdleConn: func(error) {
+						go disturb(p, method)
+						time.Sleep(time.Millisecond)
+					}})
+					require.Equal(t, http.StatusNoContent, send(ctx, p, method))
+					if synctest.Wait(); name == "a probe" {
+						require.Zero(t, open.Load(), "the idle connection is still open")
+					}
+				})
+			})
+		}
+	}
+}
+
+// proxyWithoutContent leads to a service that always answers with status 204. It also returns the number of open connections.
+func proxyWithoutContent(t *testing.T) (*Proxy, *atomic.Int32) {
+	listener, open := make(pipes), new(atomic.Int32)
+	service := &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }),
+		ConnState: func(_ net.Conn, state http.ConnState) {
+			open.Add(map[http.ConnState]int32{http.StateNew: 1, http.StateClosed: -1}[state])
+		},
+	}
+	go service.Serve(listener) //nolint:errcheck // it ends with Close
+	t.Cleanup(func() {
+		_ = service.Close()
+		time.Sleep(time.Minute)
+	})
+	return New(func(context.Context, int) (net.Conn, error) { return listener.dial(), nil }, Trusted{}), open
+}
