@@ -12,7 +12,8 @@ type pool struct {
 	transport *http.Transport
 
 	mu sync.Mutex
-	// arriving has the attempts whose response has begun, but has not been returned yet.
+	// arriving has the attempts whose response net/http is parsing or returning. An attempt that waits for more bytes
+	// is not among them, so a guest cannot delay closeIdle.
 	arriving map[*attempt]bool
 	// closeDue is true if closeIdle has had to wait for them.
 	closeDue bool
@@ -21,8 +22,18 @@ type pool struct {
 // roundTrip sends the request of an attempt, and sets the attempt's connection.
 func (p *pool) roundTrip(r *http.Request, a *attempt) (*http.Response, error) {
 	returned := false
+	setArriving := func(arriving bool) {
+		p.update(func() {
+			if arriving && !returned {
+				p.arriving[a] = true
+			} else {
+				delete(p.arriving, a)
+			}
+		})
+	}
 	defer func() {
 		if a.conn != nil {
+			a.conn.setArriving.Store(nil)
 			<-a.conn.turn
 		}
 		p.update(func() {
@@ -35,13 +46,7 @@ func (p *pool) roundTrip(r *http.Request, a *attempt) (*http.Response, error) {
 			a.conn = info.Conn.(*guestConn)
 			a.conn.turn <- struct{}{}
 			a.conn.received.Store(0)
-		},
-		GotFirstResponseByte: func() {
-			p.update(func() {
-				if !returned {
-					p.arriving[a] = true
-				}
-			})
+			a.conn.setArriving.Store(&setArriving)
 		},
 	})))
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -48,11 +49,36 @@ func TestAResponseWithoutABodyOutlivesItsConnection(t *testing.T) {
 	}
 }
 
-// proxyWithoutContent leads to a service that always answers with status 204. It also returns the number of open connections.
+func TestSlowHeadersKeepNoIdleConnectionOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, open := proxyWithoutContent(t)
+		slow := httptest.NewRecorder()
+		var serving sync.WaitGroup
+		serving.Go(func() { p.Serve(slow, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/hints", nil), 80) })
+		synctest.Wait()
+		p.Serve(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), 80)
+		require.EqualValues(t, 2, open.Load())
+
+		p.Close()
+		synctest.Wait()
+		require.EqualValues(t, 1, open.Load())
+		serving.Wait()
+		require.Equal(t, http.StatusNoContent, slow.Code)
+	})
+}
+
+// proxyWithoutContent leads to a service that always answers with status 204. For the path /hints, it sends early hints
+// a second before that. It also returns the number of open connections.
 func proxyWithoutContent(t *testing.T) (*Proxy, *atomic.Int32) {
 	listener, open := make(pipes), new(atomic.Int32)
 	service := &http.Server{
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }),
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/hints" {
+				w.WriteHeader(http.StatusEarlyHints)
+				time.Sleep(time.Second)
+			}
+			w.WriteHeader(http.StatusNoContent)
+		}),
 		ConnState: func(_ net.Conn, state http.ConnState) {
 			open.Add(map[http.ConnState]int32{http.StateNew: 1, http.StateClosed: -1}[state])
 		},

@@ -144,11 +144,21 @@ type guestConn struct {
 	received atomic.Int64
 	// turn has an element while a request waits for its response.
 	turn chan struct{}
+	// setArriving is nil unless a request waits for its response.
+	setArriving atomic.Pointer[func(bool)]
 	// firstRead, unless it is nil, delivers the result of the read that settle has started.
 	firstRead chan firstByte
 }
 
+func (c *guestConn) reportArriving(arriving bool) {
+	if set := c.setArriving.Load(); set != nil {
+		(*set)(arriving)
+	}
+}
+
 func (c *guestConn) Read(p []byte) (n int, err error) {
+	c.reportArriving(false)
+	defer c.reportArriving(true)
 	if c.firstRead != nil && len(p) > 0 {
 		first := <-c.firstRead
 		n, err, c.firstRead = copy(p, first.data), first.err, nil
