@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-d8412286.computecontracts.socialweb.computer
+    schema: v1alpha1-ef9d07b8.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
-	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -75,14 +74,11 @@ func (w *Workspace) RouteFaults(d *view.Deployment, r v1alpha1.Route) (faults []
 	for _, g := range d.Guests(w.Contracts) {
 		switch closed := compute.Condition(g.Current, v1alpha1.ConditionRoutesOpen, isFalse); {
 		case closed == nil || g.Contract != r.Contract:
-		case len(g.Current.Status.ClosedPorts) == 0: // An earlier release lists no ports.
+		case len(g.Current.Status.ClosedPorts)+len(g.Current.Status.TLSOnlyPorts) == 0: // An earlier release lists no ports.
 			faults = append(faults, printable.Line(closed.Message))
-		case !slices.Contains(g.Current.Status.ClosedPorts, r.Port):
-		case closed.Reason == fault.ReasonPortSpeaksTLS:
+		case slices.Contains(g.Current.Status.TLSOnlyPorts, r.Port):
 			faults = append(faults, fmt.Sprintf("port %d speaks only TLS, but the gateway sends plain HTTP", r.Port))
-		case r.Port != g.Current.Status.ClosedPorts[0]: // The reason describes only the first port.
-			faults = append(faults, fmt.Sprintf("port %d is closed, or speaks only TLS", r.Port))
-		default:
+		case slices.Contains(g.Current.Status.ClosedPorts, r.Port):
 			faults = append(faults, fmt.Sprintf("nothing listens at port %d on the guest's loopback interface", r.Port))
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -48,14 +47,14 @@ func TestAClosedPortIsAFaultOfItsGuestsRoutes(t *testing.T) {
 	cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionRoutesOpen, Status: isFalse, Message: "nothing listens"}}
 	assert.Equal(t, []string{"nothing listens"}, w.RouteFaults(d, route))
 	assert.Empty(t, w.RouteFaults(d, v1alpha1.Route{Contract: "other"}))
-	cc.Status.ClosedPorts = []int32{81, 82}
+	cc.Status.ClosedPorts, cc.Status.TLSOnlyPorts = []int32{79, 81}, []int32{82}
 	for port, faults := range map[int32][]string{
-		80: nil, 81: {"nothing listens at port 81 on the guest's loopback interface"}, 82: {"port 82 is closed, or speaks only TLS"},
+		80: nil, 81: {"nothing listens at port 81 on the guest's loopback interface"}, 82: {"port 82 speaks only TLS, but the gateway sends plain HTTP"},
 	} {
 		route.Port = port
 		assert.Equal(t, faults, w.RouteFaults(d, route))
 	}
-	cc.Status.Conditions[0].Reason, route.Port = fault.ReasonPortSpeaksTLS, 82
+	cc.Status.ClosedPorts, route.Port = nil, 82
 	assert.Equal(t, []string{"port 82 speaks only TLS, but the gateway sends plain HTTP"}, w.RouteFaults(d, route))
 }
 

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-d8412286.computecontracts.socialweb.computer
+  name: v1alpha1-ef9d07b8.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -718,8 +718,8 @@ spec:
                 to which the condition Healthy applies.
               type: string
             closedPorts:
-              description: closedPorts lists the ports of routes that accept no plain
-                HTTP. RoutesOpen describes the first.
+              description: closedPorts lists the ports of routes at which nothing
+                listens.
               items:
                 format: int32
                 type: integer
@@ -1107,6 +1107,14 @@ spec:
                 type: string
               type: array
               x-kubernetes-list-type: atomic
+            tlsOnlyPorts:
+              description: tlsOnlyPorts lists the ports of routes that speak only
+                TLS, although the gateway sends plain HTTP.
+              items:
+                format: int32
+                type: integer
+              type: array
+              x-kubernetes-list-type: set
             unhealthySince:
               description: unhealthySince is set if the checks were failing when they
                 started over, for example at a restart. It is removed when they pass.

@@ -14,8 +14,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/guest/client/httpprobe"
-	"socialweb.computer/infra-apiserver/internal/model/compute"
-	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -112,9 +110,7 @@ func monitorsWith[C Guest](pool *guestlogin.Pool[C], enqueue func(key), readRepo
 		m := &monitor{plan: planFor(c), locks: &pool.Locks, changed: func() { enqueue(key(cache.MetaObjectToName(c))) }}
 		m.borrow = func(ctx context.Context) (Guest, func(), error) { return pool.Borrow(ctx, c) }
 		m.readReport = func(ctx context.Context, conn Reporter) { readReport(ctx, c, conn) }
-		if compute.Reason(c, v1alpha1.ConditionRoutesOpen) == fault.ReasonPortSpeaksTLS {
-			m.knownTLS = c.Status.ClosedPorts
-		}
+		m.knownTLS = c.Status.TLSOnlyPorts
 		m.start(ctx, startingSince)
 		return m
 	}

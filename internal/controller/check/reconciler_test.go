@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -239,7 +240,7 @@ func TestPortOfARouteThatSpeaksOnlyTLS(t *testing.T) {
 		w.speaksTLS = true // The service restarts between two checks.
 		w.pass(time.Hour)
 		require.Equal(t, fault.ReasonPortSpeaksTLS, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
-		require.Equal(t, []int32{8443}, w.stored.Status.ClosedPorts)
+		require.Equal(t, []int32{8443}, w.stored.Status.TLSOnlyPorts)
 	})
 }
 
@@ -263,10 +264,18 @@ func TestSilenceSaysNothingAboutTLS(t *testing.T) {
 }
 
 func TestAClosedPortHidesNoPortThatSpeaksOnlyTLS(t *testing.T) {
-	c := &v1alpha1.ComputeContract{}
-	reportPorts(c, []int32{80, 443, 8080}, []Result{{Verdict: Passing}, {Verdict: Failing, SpeaksTLS: true}, {Verdict: Failing}})
-	require.Equal(t, v1alpha1.ReasonPortClosed, compute.Reason(c, v1alpha1.ConditionRoutesOpen))
-	require.Equal(t, []int32{8080, 443}, c.Status.ClosedPorts)
+	simulate(t, func(t *testing.T, w *world) {
+		w.stored.Spec.Checks, w.speaksTLS = nil, true
+		w.stored.Annotations = map[string]string{v1alpha1.AnnotationRoutePorts: fmt.Sprint(alwaysClosed, ",8443")}
+		for _, silent := range []bool{false, true} {
+			w.portSilent = silent
+			w.pass(3 * time.Minute)
+			require.Equal(t, v1alpha1.ReasonPortClosed, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
+			require.Equal(t, []int32{alwaysClosed}, w.stored.Status.ClosedPorts)
+			require.Equal(t, []int32{8443}, w.stored.Status.TLSOnlyPorts)
+			w.restart()
+		}
+	})
 }
 
 func TestFailureOutlastsARestartAndAStop(t *testing.T) {

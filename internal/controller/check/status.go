@@ -41,7 +41,7 @@ func reportInterruption(c *v1alpha1.ComputeContract) {
 	rememberFailure(c)
 	if c.Spec.PowerState == v1alpha1.PowerStopped {
 		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
-		c.Status.ClosedPorts = nil
+		c.Status.ClosedPorts, c.Status.TLSOnlyPorts = nil, nil
 	}
 	if len(c.Spec.Checks) > 0 {
 		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, "the checks start when the guest runs again")
@@ -80,20 +80,20 @@ func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []Result) {
 			closed = append(closed, ports[i])
 		}
 	}
-	fail := func(reason string, failed []int32, cause string) {
-		c.Status.ClosedPorts = failed
+	fail := func(reason string, port int32, cause string) {
+		c.Status.ClosedPorts, c.Status.TLSOnlyPorts = closed, secure
 		meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
-			Type: v1alpha1.ConditionRoutesOpen, Status: metav1.ConditionFalse, Reason: reason, Message: fmt.Sprintf("a route leads to port %d, %s", failed[0], cause),
+			Type: v1alpha1.ConditionRoutesOpen, Status: metav1.ConditionFalse, Reason: reason, Message: fmt.Sprintf("a route leads to port %d, %s", port, cause),
 		})
 	}
 	switch {
 	case len(closed) > 0:
-		fail(v1alpha1.ReasonPortClosed, append(closed, secure...), "but nothing listens there on the guest's loopback interface")
+		fail(v1alpha1.ReasonPortClosed, closed[0], "but nothing listens there on the guest's loopback interface")
 	case len(secure) > 0:
-		fail(fault.ReasonPortSpeaksTLS, secure, "which speaks only TLS, but the gateway sends plain HTTP")
+		fail(fault.ReasonPortSpeaksTLS, secure[0], "which speaks only TLS, but the gateway sends plain HTTP")
 	case allPass(results):
 		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
-		c.Status.ClosedPorts = nil
+		c.Status.ClosedPorts, c.Status.TLSOnlyPorts = nil, nil
 	}
 }
 

@@ -173,10 +173,13 @@ func (s *session) CheckProject(context.Context) (int, *projectreport.Report, err
 	return s.exitCode, s.project, nil
 }
 
-func (s *session) DialPort(context.Context, int) (net.Conn, error) {
+// alwaysClosed is a port at which no service listens.
+const alwaysClosed = 9
+
+func (s *session) DialPort(_ context.Context, port int) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.portClosed {
+	if s.portClosed || port == alwaysClosed {
 		return nil, client.ErrPortClosed
 	}
 	conn, service := net.Pipe()

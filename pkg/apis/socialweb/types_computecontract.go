@@ -186,8 +186,10 @@ type ComputeContractStatus struct {
 	// unhealthySince is set if the checks were failing when they started over, for example at a restart. It is
 	// removed when they pass.
 	UnhealthySince *metav1.Time
-	// closedPorts lists the ports of routes that accept no plain HTTP. RoutesOpen describes the first.
+	// closedPorts lists the ports of routes at which nothing listens.
 	ClosedPorts []int32
+	// tlsOnlyPorts lists the ports of routes that speak only TLS, although the gateway sends plain HTTP.
+	TLSOnlyPorts []int32
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
 	UserDataKeepsRunning bool
 	// endsAt is when the host will end the guest. It is set together with the condition Ending.

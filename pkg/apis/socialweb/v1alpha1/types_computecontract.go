@@ -254,10 +254,14 @@ type ComputeContractStatus struct {
 	// removed when they pass.
 	// +optional
 	UnhealthySince *metav1.Time `json:"unhealthySince,omitempty"`
-	// closedPorts lists the ports of routes that accept no plain HTTP. RoutesOpen describes the first.
+	// closedPorts lists the ports of routes at which nothing listens.
 	// +optional
 	// +listType=set
 	ClosedPorts []int32 `json:"closedPorts,omitempty"`
+	// tlsOnlyPorts lists the ports of routes that speak only TLS, although the gateway sends plain HTTP.
+	// +optional
+	// +listType=set
+	TLSOnlyPorts []int32 `json:"tlsOnlyPorts,omitempty"`
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
 	// +optional
 	UserDataKeepsRunning bool `json:"userDataKeepsRunning,omitempty"`

@@ -550,6 +550,11 @@ func (in *ComputeContractStatus) DeepCopyInto(out *ComputeContractStatus) {
 		*out = make([]int32, len(*in))
 		copy(*out, *in)
 	}
+	if in.TLSOnlyPorts != nil {
+		in, out := &in.TLSOnlyPorts, &out.TLSOnlyPorts
+		*out = make([]int32, len(*in))
+		copy(*out, *in)
+	}
 	if in.EndsAt != nil {
 		in, out := &in.EndsAt, &out.EndsAt
 		*out = (*in).DeepCopy()

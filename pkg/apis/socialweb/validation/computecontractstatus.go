@@ -38,6 +38,9 @@ func ValidateComputeContractStatusUpdate(c, old *socialweb.ComputeContract) fiel
 	for i, port := range s.ClosedPorts {
 		errs = append(errs, validatePort(port, path.Child("closedPorts").Index(i))...)
 	}
+	for i, port := range s.TLSOnlyPorts {
+		errs = append(errs, validatePort(port, path.Child("tlsOnlyPorts").Index(i))...)
+	}
 	if bad := validateEnum(s.Phase, computePhases, path.Child("phase")); bad != nil {
 		return append(errs, bad...)
 	}

@@ -47,6 +47,7 @@ func TestValidateComputeContractStatusUpdate(t *testing.T) {
 		{"phase only", socialweb.ComputePending, func(s *status) { *s = status{Phase: socialweb.ComputePending} }, "", ""},
 		{"negative generation", socialweb.ComputeHeld, func(s *status) { s.ObservedGeneration = -1 }, field.ErrorTypeInvalid, "status.observedGeneration"},
 		{"invalid closed port", socialweb.ComputeHeld, func(s *status) { s.ClosedPorts = []int32{80, 65536} }, field.ErrorTypeInvalid, "status.closedPorts[1]"},
+		{"invalid TLS port", socialweb.ComputeHeld, func(s *status) { s.TLSOnlyPorts = []int32{65536} }, field.ErrorTypeInvalid, "status.tlsOnlyPorts[0]"},
 		{"no phase", socialweb.ComputeHeld, func(s *status) { s.Phase = "" }, field.ErrorTypeNotSupported, "status.phase"},
 		{"unknown phase", socialweb.ComputeHeld, func(s *status) { s.Phase = "Deployed" }, field.ErrorTypeNotSupported, "status.phase"},
 		{"handle as winner", socialweb.ComputeHeld, func(s *status) { s.Winner = "bob.example.com" }, field.ErrorTypeInvalid, "status.winner"},

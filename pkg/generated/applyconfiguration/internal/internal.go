@@ -507,6 +507,12 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: tlsOnlyPorts
+      type:
+        list:
+          elementType:
+            scalar: numeric
+          elementRelationship: associative
     - name: unhealthySince
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time

@@ -60,8 +60,10 @@ type ComputeContractStatusApplyConfiguration struct {
 	// unhealthySince is set if the checks were failing when they started over, for example at a restart. It is
 	// removed when they pass.
 	UnhealthySince *v1.Time `json:"unhealthySince,omitempty"`
-	// closedPorts lists the ports of routes that accept no plain HTTP. RoutesOpen describes the first.
+	// closedPorts lists the ports of routes at which nothing listens.
 	ClosedPorts []int32 `json:"closedPorts,omitempty"`
+	// tlsOnlyPorts lists the ports of routes that speak only TLS, although the gateway sends plain HTTP.
+	TLSOnlyPorts []int32 `json:"tlsOnlyPorts,omitempty"`
 	// userDataKeepsRunning is true while user data has run for over ten minutes. It then counts as a service.
 	UserDataKeepsRunning *bool `json:"userDataKeepsRunning,omitempty"`
 	// endsAt is when the host will end the guest. It is set together with the condition Ending.
@@ -249,6 +251,16 @@ func (b *ComputeContractStatusApplyConfiguration) WithUnhealthySince(value v1.Ti
 func (b *ComputeContractStatusApplyConfiguration) WithClosedPorts(values ...int32) *ComputeContractStatusApplyConfiguration {
 	for i := range values {
 		b.ClosedPorts = append(b.ClosedPorts, values[i])
+	}
+	return b
+}
+
+// WithTLSOnlyPorts adds the given value to the TLSOnlyPorts field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the TLSOnlyPorts field.
+func (b *ComputeContractStatusApplyConfiguration) WithTLSOnlyPorts(values ...int32) *ComputeContractStatusApplyConfiguration {
+	for i := range values {
+		b.TLSOnlyPorts = append(b.TLSOnlyPorts, values[i])
 	}
 	return b
 }
