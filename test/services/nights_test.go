@@ -74,8 +74,20 @@ func TestNights(t *testing.T) {
 	require.Regexp(t, "(?s)out of luck.*files are incompatible", journal)
 	require.NotContains(t, journal, projectPassword)
 
-	since, containers := p.ssh(t, "date +%s"), p.containers(t)
-	for _, command := range []string{"restart", "stop", "start miniflux", "run --rm -T miniflux test migrate", "stop", "up -d"} {
+	p.requireNoMigration(t, "restart", "stop", "start miniflux", "run --rm -T miniflux test migrate", "stop", "up -d")
+
+	override, err := os.ReadFile(filepath.Join(p.dir, "compose.override.yaml"))
+	require.NoError(t, err)
+	p.write(t, "compose.override.yaml", strings.Replace(string(override), "\n  miniflux:\n", "\n  miniflux:\n    volumes_from: [migrate]\n", 1))
+	p.deploy(t)
+	require.Contains(t, p.Do(t, "", "infra", "compose", p.name, "up", "-d").Err, "would run the migration migrate again")
+	p.requireNoMigration(t, "restart", "stop", "start", "run --rm -T --no-deps miniflux true", "up -d db")
+}
+
+// requireNoMigration runs commands of Compose. They must restart the database, but neither run the migration nor recreate a container.
+func (p *project) requireNoMigration(t *testing.T, commands ...string) {
+	since, containers := p.ssh(t, "date +%s.%N"), p.containers(t)
+	for _, command := range commands {
 		p.infra(t, "compose", strings.Fields(command)...)
 	}
 	started := p.ssh(t, "docker events --since "+since+" --until 0s --filter event=start --format {{.Actor.Attributes.name}}")

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
@@ -34,7 +35,7 @@ func (r *Runner) ComposeCommand(args []string, messages io.Writer) (all, environ
 
 // skipMigrations returns the flags with which a command repeats no finished migration that it does not name.
 func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, error) {
-	verb, named := project.ComposeVerb(args)
+	verb, rest := project.ComposeVerb(args)
 	if !slices.Contains([]string{"up", "start", "restart", "run", "scale"}, verb) {
 		return nil, nil
 	}
@@ -46,16 +47,17 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	if err != nil {
 		return nil, err
 	}
+	named, started := v.selection(verb, rest)
 	var finished []string
 	for _, s := range v.services {
-		// The command run creates its own container, and its further arguments are no services.
-		if m := records[s.name]; m.concluded() && (verb == "run" || !slices.Contains(named, s.name)) {
+		// The command run creates its own container.
+		if m := records[s.name]; m.concluded() && (verb == "run" || !named[s.name]) {
 			finished = append(finished, s.name)
 			switch {
-			case slices.Contains(named, s.name):
-			case createsContainers(verb) && v.sharesVolumes(s):
-				fmt.Fprintf(messages, "Warning: this command can run the migration %s again, because another service mounts its volumes with volumes_from. "+
-					"To avoid that, use start, restart or exec.\n", s.name)
+			case named[s.name]:
+			case createsContainers(verb) && v.sharesVolumes(s) && started[s.name]:
+				return nil, fmt.Errorf("this command would run the migration %s again, because another service names it in volumes_from: "+
+					"use start, restart or exec, or specify --no-deps and a service; to repeat the migration, run up %[1]s", s.name)
 			case m.State != migrationSucceeded:
 				fmt.Fprintf(messages, "Warning: the migration %s has not succeeded, and this command does not run it again.\n", s.name)
 			}
@@ -67,6 +69,48 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	override := map[string]any{"services": v.withoutMigrations(finished, verb)}
 	file := r.run("overrides", project.Digest(fmt.Append(nil, override))+".json")
 	return []string{"--file", file}, r.writeJSON(file, override)
+}
+
+// selection returns the services that the arguments of a verb name, and those that Compose would start for them.
+func (v *revision) selection(verb string, args []string) (named, started map[string]bool) {
+	named, started = map[string]bool{}, map[string]bool{}
+	for i, arg := range args {
+		if verb == "scale" {
+			arg, _, _ = strings.Cut(arg, "=")
+		}
+		if v.service(arg) == nil {
+			continue
+		}
+		named[arg] = true
+		if verb == "run" { // The further arguments are the container's command.
+			args = args[:i]
+			break
+		}
+	}
+	if slices.Contains(args, "--help") {
+		return named, nil
+	}
+	for _, s := range v.services {
+		switch {
+		case len(named) > 0 && !named[s.name]:
+		case slices.Contains(args, "--no-deps"):
+			started[s.name] = true
+		default:
+			v.addWithDependencies(started, s)
+		}
+	}
+	return named, started
+}
+
+// addWithDependencies adds the names of a service, which may be nil, and of all services that it requires.
+func (v *revision) addWithDependencies(names map[string]bool, s *service) {
+	if s == nil || names[s.name] {
+		return
+	}
+	names[s.name] = true
+	for _, name := range slices.AppendSeq(s.volumeSources(), maps.Keys(s.DependsOn)) {
+		v.addWithDependencies(names, v.service(name))
+	}
 }
 
 // createsContainers applies to the verbs that start services.

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"io"
+	"os"
 	"strings"
 	"testing"
 
@@ -69,16 +70,20 @@ func TestComposeCommandSkipsAMigrationUnlessItNamesIt(t *testing.T) {
 	}
 }
 
-func TestComposeCommandWarnsOfAMigrationThatItCannotSkip(t *testing.T) {
+func TestComposeCommandRefusesAMigrationThatItCannotSkip(t *testing.T) {
 	g := newGuest(t)
-	g.deploy(services(`migrate: {image: "app:1", command: "exit 0 1"},
-		web: {image: "app:1", volumes_from: [migrate], depends_on: {migrate: {condition: service_completed_successfully}}}`), project.Succeeded)
-	const warning = "run the migration migrate again, because another service mounts its volumes"
-	for command, want := range map[string]string{"up -d": warning, "run web sh": warning, "restart": "^$", "up migrate": "^$"} {
+	g.deploy(services(`migrate: {image: "app:1", command: "exit 0 1"}, db: {image: "db:1"},
+		web: {image: "app:1", volumes_from: [migrate], depends_on: {migrate: {condition: service_completed_successfully}}},
+		front: {image: "app:1", depends_on: {web: {condition: service_started}}}`), project.Succeeded)
+	for _, command := range []string{"up -d", "up --no-deps", "up db front", "run web migrate", "run web pip install --no-deps", "scale web=2"} {
+		_, _, err := g.ComposeCommand(strings.Fields(command), io.Discard)
+		require.ErrorContains(t, err, "would run the migration migrate again", command)
+	}
+	for _, command := range []string{"restart", "up web migrate", "run migrate", "up db", "run db ping web", "scale db=2", "run --no-deps web sh", "up web --no-deps", "up --help"} {
 		var messages strings.Builder
 		_, _, err := g.ComposeCommand(strings.Fields(command), &messages)
-		require.NoError(t, err)
-		require.Regexp(t, want, messages.String(), command)
+		require.NoError(t, err, command)
+		require.Empty(t, messages.String(), command)
 	}
 }
 
@@ -90,4 +95,18 @@ func TestReportHasTheNotes(t *testing.T) {
 	require.NoError(t, p.ProtectImages(t.Context()))
 	require.True(t, p.report().RestartRequired)
 	require.Equal(t, []string{"db"}, p.report().Newer)
+}
+
+func TestAnUpgradeOfDockerRequiresARestart(t *testing.T) {
+	p := watchedApplication(t)
+	installed := p.path("/usr/sbin/dockerd")
+	p.put(installed, "old")
+	p.put(p.path("/run/docker.pid"), "42")
+	require.NoError(t, os.MkdirAll(p.path("/proc/42"), 0o700))
+	require.NoError(t, os.Link(installed, p.path("/proc/42/exe")))
+	require.False(t, p.report().RestartRequired)
+
+	require.NoError(t, os.Remove(installed))
+	p.put(installed, "new")
+	require.True(t, p.report().RestartRequired)
 }
