@@ -112,10 +112,10 @@ func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 		}
 		return problemf(v1alpha1.ReasonWrongPassword, "no default password opens the backups of %s; import the recovery key of the installation that wrote them, or put their password in a Secret", name)
 	case errors.Is(err, repository.ErrSuperseded) && compute.StartedEmpty(c):
-		return problemf(v1alpha1.ReasonSuperseded, "another guest owns the backups of %s, and this guest started empty; stage and request the contract to get those backups, "+
-			"or run backup --claim only if you want this guest's data instead", name)
+		return problemf(v1alpha1.ReasonSuperseded, "another guest owns the backups of %s, and this guest started empty; to get those backups, copy what you need from this guest, "+
+			"and then stage and request the contract; run %s only if you want this guest's data instead", name, command(c, "backup", "--claim"))
 	case errors.Is(err, repository.ErrSuperseded):
-		return problemf(v1alpha1.ReasonSuperseded, "a newer guest owns the backups of %s; release this guest, or run backup --claim", name)
+		return problemf(v1alpha1.ReasonSuperseded, "a newer guest owns the backups of %s; release this guest, or run %s", name, command(c, "backup", "--claim"))
 	case errors.Is(err, repository.ErrFull):
 		return repositoryFull(c)
 	case errors.Is(err, errUnreadable):
@@ -175,7 +175,7 @@ func (p *pass) repositoryMissing(evidence string) *problem {
 	}
 	switch {
 	case compute.OwnsData(p.c): // If the storage returned first, the value none would ask for an empty guest.
-		remedy = "run backup --claim"
+		remedy = "run " + command(p.c, "backup", "--claim")
 	case p.c.Spec.Data.From == v1alpha1.FromNone:
 		remedy = "change data.restoreToken to start empty again"
 	}

@@ -34,7 +34,7 @@ func TestGuestThatStartedInTheWrongStorageIsToldToStage(t *testing.T) {
 	w.serve("b", "nothing")
 	w.useStorage(right)
 	w.wait(time.Hour)
-	w.want("b", backedUp, v1alpha1.ReasonSuperseded, "started empty", "stage and request")
+	w.want("b", backedUp, v1alpha1.ReasonSuperseded, "started empty", "copy what you need", "stage and request")
 	w.equal("the newest backup", w.newest(), "1:rows")
 }
 

@@ -148,7 +148,7 @@ func TestNothingIsRestoredIntoAGuestWithData(t *testing.T) {
 			b := w.rent("b", changes...)
 			b.HasUserData, b.Files[dataPath] = true, "mine"
 			w.settle()
-			w.want("b", backedUp, v1alpha1.ReasonSuperseded, "backup --claim")
+			w.want("b", backedUp, v1alpha1.ReasonSuperseded, "run `kubectl infra backup ", " --claim`")
 			w.equal("the file", b.Files[dataPath], "mine")
 			w.equal("the newest backup", w.newest(), "1:theirs")
 
@@ -185,7 +185,7 @@ func TestRunningGuestClaimsAnEmptyRepository(t *testing.T) {
 
 	w.useStorage(teststorage.NewMemory())
 	w.wait(3 * time.Hour)
-	w.want("a", backedUp, v1alpha1.ReasonRepositoryMissing, "run backup --claim")
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryMissing, "run `kubectl infra backup ", " --claim`")
 	w.equal("the remembered backups", len(w.data("a").Backups), 1)
 	w.change("a", from("none"))
 	w.equal("the newest backup", w.newest(), "1:rows")
@@ -193,7 +193,7 @@ func TestRunningGuestClaimsAnEmptyRepository(t *testing.T) {
 
 	w.useStorage(teststorage.NewMemory())
 	w.wait(time.Hour)
-	w.want("a", backedUp, v1alpha1.ReasonRepositoryMissing, "run backup --claim")
+	w.want("a", backedUp, v1alpha1.ReasonRepositoryMissing, "run `kubectl infra backup ", " --claim`")
 	w.change("a", annotate(v1alpha1.AnnotationClaimBackups, "claim"))
 	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
 	w.equal("pendingFrom", w.data("a").PendingFrom, "")
