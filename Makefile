@@ -372,13 +372,15 @@ e2e-containers: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run gue
 e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the agent with Debian's OpenSSH and cloud-init, and rent a Debian machine (requires root)
 	$(E2E_TEST) -timeout 45m ./test/debian
 
-# The last release that ran Compose projects with a script.
-bin/released:
-	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive 12f41927 | tar -C "$$source" -x && \
+# 12f41927 is the last release that ran Compose projects with a script, and 786b0219 is the first with the runner.
+bin/released: RELEASE = 12f41927
+bin/first-runner: RELEASE = 786b0219
+bin/released bin/first-runner:
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $(RELEASE) | tar -C "$$source" -x && \
 	  $(GO) build -C "$$source" -ldflags '-s -w' -o $(CURDIR)/$@/ ./cmd/...
 
 .PHONY: e2e-services
-e2e-services: needs-qemu build bin/released bin/kubectl bin/weed bin/miniflux.app $(SERVICE_IMAGES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
+e2e-services: needs-qemu build bin/released bin/first-runner bin/kubectl bin/weed bin/miniflux.app $(SERVICE_IMAGES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
 	$(E2E_TEST) -timeout 90m ./test/services
 
 .PHONY: e2e-standalone
@@ -409,10 +411,10 @@ simulation: ## Run the seeded simulations with more schedules than the gate does
 	$(GO_TEST) -timeout 30m ./internal/guest/runner -run '^TestRulesHoldInRandom' -seeds=500
 	$(GO_TEST) -timeout 30m ./internal/gateway -run '^TestHoldInRandom' -parallel 8 -hold.seeds=100
 
-# The race detector skips the server command, whose tests start it as a process, and the kubectl
-# plugin, which is sequential. It also skips slow packages that other tests exercise: the PDS
-# implementations, the PDS client's contract tests, and the process supervisor.
-RACE_PKGS = ./test/components $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/supervisor)|/cmd/infra-apiserver')
+# The race detector skips the server command, whose tests start it as a process. It also skips slow
+# packages that other tests exercise: the PDS implementations, the PDS client's contract tests, and
+# the process supervisor.
+RACE_PKGS = ./test/components $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|atproto/contracttest|provider/supervisor)|/cmd/infra-apiserver')
 
 .PHONY: race
 race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl ## Run the tests with the race detector (PKGS=./internal/…)

@@ -56,8 +56,8 @@ type project struct {
 	*world
 	registry *registry
 	dir      string
-	// released selects the plugin in bin/released.
-	released bool
+	// plugin is the directory below bin with an earlier plugin, or empty for the current one.
+	plugin string
 }
 
 func deployProject(t testing.TB) *project {
@@ -103,8 +103,8 @@ func (p *project) setTag(t testing.TB, tag string) {
 // try runs `kubectl infra deploy` in the project, and returns all its output.
 func (p *project) try(t testing.TB, args ...string) (string, error) {
 	cmd := p.Command(t.Context(), append([]string{"infra", "deploy", "--timeout=" + machineTimeout.String()}, args...)...)
-	if cmd.Dir = p.dir; p.released {
-		cmd.Path, cmd.Args = filepath.Join(p.Root, "bin", "released", "kubectl-infra"), cmd.Args[slices.Index(cmd.Args, "infra"):]
+	if cmd.Dir = p.dir; p.plugin != "" {
+		cmd.Path, cmd.Args = filepath.Join(p.Root, "bin", p.plugin, "kubectl-infra"), cmd.Args[slices.Index(cmd.Args, "infra"):]
 	}
 	output, err := cmd.CombinedOutput()
 	t.Logf("%s kubectl infra deploy %s\n%s", time.Now().Format(time.TimeOnly), args, output)

@@ -105,7 +105,7 @@ func loseAndRecover(t *testing.T, programs, storage string) {
 	old := newOwnMachine(t, pds, programs, flags...)
 	old.publicImages = released // A backup of that release has no credentials.
 	p := newProjectIn(t, old.world)
-	p.released = released
+	p.plugin = programs
 	p.deploy(t, "--port=http=80", "--registry-auth=auth.json", "--bidder", old.Account.DID)
 	p.awaitGuest(t)
 	p.client = startClient(t, p.world, projectPassword)

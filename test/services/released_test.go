@@ -16,16 +16,16 @@ func (w *world) restartOwner(dir string) {
 	w.StartControllerFrom(dir, w.controllerFlags...)
 }
 
-// TestReleasedProject follows a project that the script of 12f41927 runs.
+// TestReleasedProject follows a project that the script of 12f41927 runs. At the end, the plugin of 786b0219 updates it.
 func TestReleasedProject(t *testing.T) {
 	t.Parallel()
 	p := newProject(t)
 	p.restartOwner("released")
-	p.released = true
+	p.plugin = "released"
 	p.create(t)
 	p.client = startClient(t, p.world, projectPassword)
-	deploy := func(released bool, frequency string) string {
-		p.released = released
+	deploy := func(plugin, frequency string) string {
+		p.plugin = plugin
 		p.write(t, "miniflux.conf", fmt.Sprintf(projectConfig, frequency))
 		return p.deploy(t)
 	}
@@ -41,25 +41,25 @@ func TestReleasedProject(t *testing.T) {
 		p.awaitGuest(t)
 	}
 
-	p.released = false
+	p.plugin = ""
 	require.Contains(t, p.failToDeploy(t), "upgrade infra-apiserver and infra-controller")
 	p.restartOwner("")
 	move()
 	expect("bash", "61")
 
 	all := p.containers(t)
-	require.NotContains(t, deploy(false, "61"), "recreate miniflux")
+	require.NotContains(t, deploy("", "61"), "recreate miniflux")
 	require.Equal(t, all, p.containers(t), "the conversion has recreated a container")
-	deploy(false, "62")
+	deploy("", "62")
 	expect("infra-guest", "62")
 
-	require.Contains(t, deploy(true, "63"), "miniflux updated")
-	require.Contains(t, deploy(true, "63"), "miniflux unchanged")
+	require.Contains(t, deploy("released", "63"), "miniflux updated")
+	require.Contains(t, deploy("released", "63"), "miniflux unchanged")
 	expect("infra-guest", "63")
-	p.released = false
+	p.plugin = ""
 	p.deploy(t, "--rollback")
 	expect("infra-guest", "62")
-	p.released = true
+	p.plugin = "released"
 	p.deploy(t, "--rollback")
 	expect("infra-guest", "63")
 
@@ -77,6 +77,12 @@ func TestReleasedProject(t *testing.T) {
 		}
 		return nil
 	})
+	expect("infra-guest", "64")
+
+	require.Contains(t, deploy("first-runner", "65"), "miniflux updated")
+	require.Contains(t, deploy("first-runner", "65"), "miniflux unchanged")
+	expect("infra-guest", "65")
+	p.deploy(t, "--rollback")
 	expect("infra-guest", "64")
 	p.client.verify(t, p.guest.UID)
 }
