@@ -81,7 +81,7 @@ func TestNights(t *testing.T) {
 	p.write(t, "compose.override.yaml", strings.Replace(string(override), "\n  miniflux:\n", "\n  miniflux:\n    volumes_from: [migrate]\n", 1))
 	p.deploy(t)
 	require.Contains(t, p.Do(t, "", "infra", "compose", p.name, "up", "-d").Err, "would run the migration migrate again")
-	p.requireNoMigration(t, "restart", "stop", "start", "run --rm -T --no-deps miniflux true", "up -d db")
+	p.requireNoMigration(t, "restart", "stop", "start", "run --rm -T --no-deps miniflux test migrate", "up -d db")
 }
 
 // requireNoMigration runs commands of Compose. They must restart the database, but neither run the migration nor recreate a container.

@@ -81,8 +81,9 @@ func TestReleasedProject(t *testing.T) {
 
 	require.Contains(t, deploy("first-runner", "65"), "miniflux updated")
 	require.Contains(t, deploy("first-runner", "65"), "miniflux unchanged")
-	expect("infra-guest", "65")
+	deploy("first-runner", "66")
+	expect("infra-guest", "66")
 	p.deploy(t, "--rollback")
-	expect("infra-guest", "64")
+	expect("infra-guest", "65")
 	p.client.verify(t, p.guest.UID)
 }
