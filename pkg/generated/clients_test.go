@@ -68,6 +68,7 @@ func TestListsHaveMergeRules(t *testing.T) {
 		"ContractAttempt.failedBidders":           "atomic",
 		"ComputeContractStatus.endpoints":         "map",
 		"ComputeContractStatus.closedPorts":       "set",
+		"ComputeContractStatus.tlsOnlyPorts":      "set",
 		"ComputeContractStatus.sshHostKeys":       "atomic",
 		"ComputeContractSpec.ports":               "map",
 		"Contract.ports":                          "map",
