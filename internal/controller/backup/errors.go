@@ -113,7 +113,7 @@ func explainStorage(c *v1alpha1.ComputeContract, err error) *problem {
 		return problemf(v1alpha1.ReasonWrongPassword, "no default password opens the backups of %s; import the recovery key of the installation that wrote them, or put their password in a Secret", name)
 	case errors.Is(err, repository.ErrSuperseded) && compute.StartedEmpty(c):
 		return problemf(v1alpha1.ReasonSuperseded, "another guest owns the backups of %s, and this guest started empty; to get those backups, copy what you need from this guest, "+
-			"and then stage and request the contract; run %s only if you want this guest's data instead", name, command(c, "backup", "--claim"))
+			"and then stage and request the contract; if you want this guest's data instead, run %s", name, command(c, "backup", "--claim"))
 	case errors.Is(err, repository.ErrSuperseded):
 		return problemf(v1alpha1.ReasonSuperseded, "a newer guest owns the backups of %s; release this guest, or run %s", name, command(c, "backup", "--claim"))
 	case errors.Is(err, repository.ErrFull):
