@@ -47,15 +47,15 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	if err != nil {
 		return nil, err
 	}
-	named, started := v.selection(verb, rest)
+	named, flags := v.selection(verb, rest)
 	var finished []string
 	for _, s := range v.services {
 		// The command run creates its own container.
-		if m := records[s.name]; m.concluded() && (verb == "run" || !named[s.name]) {
+		if m := records[s.name]; m.concluded() && (verb == "run" || !slices.Contains(named, s.name)) {
 			finished = append(finished, s.name)
 			switch {
-			case named[s.name]:
-			case createsContainers(verb) && v.sharesVolumes(s) && started[s.name]:
+			case slices.Contains(named, s.name):
+			case createsContainers(verb) && v.sharesVolumes(s) && v.startsImplicitly(s, named, flags):
 				return nil, fmt.Errorf("this command would run the migration %s again, because another service names it in volumes_from: "+
 					"use start, restart or exec, or specify --no-deps and a service; to repeat the migration, run up %[1]s", s.name)
 			case m.State != migrationSucceeded:
@@ -71,46 +71,40 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	return []string{"--file", file}, r.writeJSON(file, override)
 }
 
-// selection returns the services that the arguments of a verb name, and those that Compose would start for them.
-func (v *revision) selection(verb string, args []string) (named, started map[string]bool) {
-	named, started = map[string]bool{}, map[string]bool{}
+// flagsWithNames lists the flags of each verb whose value can equal the name of a service.
+var flagsWithNames = map[string][]string{
+	"up":  {"--attach", "--no-attach", "--exit-code-from"},
+	"run": {"--entrypoint", "--name", "-u", "--user", "-e", "--env", "-l", "--label"},
+}
+
+// selection divides the arguments of a verb into the services that they name and the flags.
+func (v *revision) selection(verb string, args []string) (named, flags []string) {
 	for i, arg := range args {
 		if verb == "scale" {
 			arg, _, _ = strings.Cut(arg, "=")
 		}
-		if v.service(arg) == nil {
-			continue
-		}
-		named[arg] = true
-		if verb == "run" { // The further arguments are the container's command.
-			args = args[:i]
-			break
-		}
-	}
-	if slices.Contains(args, "--help") {
-		return named, nil
-	}
-	for _, s := range v.services {
 		switch {
-		case len(named) > 0 && !named[s.name]:
-		case slices.Contains(args, "--no-deps"):
-			started[s.name] = true
+		case v.service(arg) == nil || i > 0 && slices.Contains(flagsWithNames[verb], args[i-1]):
+			flags = append(flags, arg)
+		case verb == "run": // The further arguments are the container's command.
+			return []string{arg}, flags
 		default:
-			v.addWithDependencies(started, s)
+			named = append(named, arg)
 		}
 	}
-	return named, started
+	return named, flags
 }
 
-// addWithDependencies adds the names of a service, which may be nil, and of all services that it requires.
-func (v *revision) addWithDependencies(names map[string]bool, s *service) {
-	if s == nil || names[s.name] {
-		return
+// startsImplicitly reports whether a command starts a service that it does not name.
+func (v *revision) startsImplicitly(s *service, named, flags []string) bool {
+	switch {
+	case slices.Contains(flags, "--help"):
+		return false
+	case len(named) == 0:
+		return true
 	}
-	names[s.name] = true
-	for _, name := range slices.AppendSeq(s.volumeSources(), maps.Keys(s.DependsOn)) {
-		v.addWithDependencies(names, v.service(name))
-	}
+	dependents := v.dependents([]string{s.name}) // Compose has added the services in volumes_from to depends_on.
+	return !slices.Contains(flags, "--no-deps") && slices.ContainsFunc(named, func(name string) bool { return dependents[name] != "" })
 }
 
 // createsContainers applies to the verbs that start services.

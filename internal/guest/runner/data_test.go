@@ -75,7 +75,10 @@ func TestComposeCommandRefusesAMigrationThatItCannotSkip(t *testing.T) {
 	g.deploy(services(`migrate: {image: "app:1", command: "exit 0 1"}, db: {image: "db:1"},
 		web: {image: "app:1", volumes_from: [migrate], depends_on: {migrate: {condition: service_completed_successfully}}},
 		front: {image: "app:1", depends_on: {web: {condition: service_started}}}`), project.Succeeded)
-	for _, command := range []string{"up -d", "up --no-deps", "up db front", "run web migrate", "run web pip install --no-deps", "scale web=2"} {
+	for _, command := range []string{
+		"up -d", "up --no-deps", "up db front", "run web migrate", "run web pip install --no-deps", "scale web=2",
+		"up --no-attach migrate", "up --attach db", "run -u db web", "run --entrypoint migrate web",
+	} {
 		_, _, err := g.ComposeCommand(strings.Fields(command), io.Discard)
 		require.ErrorContains(t, err, "would run the migration migrate again", command)
 	}
