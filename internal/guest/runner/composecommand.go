@@ -71,10 +71,24 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	return []string{"--file", file}, r.writeJSON(file, override)
 }
 
-// flagsWithNames lists the flags of each verb whose value can equal the name of a service.
-var flagsWithNames = map[string][]string{
-	"up":  {"--attach", "--no-attach", "--exit-code-from"},
-	"run": {"--entrypoint", "--name", "-u", "--user", "-e", "--env", "-l", "--label"},
+// flagsWithValues lists the flags of each verb that take a value, which can equal the name of a service.
+var flagsWithValues = map[string][]string{
+	"start":   {"--wait-timeout"},
+	"restart": {"-t", "--timeout"},
+	"up":      {"--attach", "--no-attach", "--exit-code-from", "--pull", "--scale", "-t", "--timeout", "--wait-timeout"},
+	"run": {
+		"--cap-add", "--cap-drop", "--entrypoint", "-e", "--env", "--env-from-file", "-l", "--label", "--name",
+		"-p", "--publish", "--pull", "-u", "--user", "-v", "--volume", "-w", "--workdir",
+	},
+}
+
+// precedesValue reports whether the argument after arg is the value of a flag. That is true for -u and -Tu, but not for -uroot.
+func precedesValue(verb, arg string) bool {
+	if strings.HasPrefix(arg, "--") || !strings.HasPrefix(arg, "-") {
+		return slices.Contains(flagsWithValues[verb], arg)
+	}
+	takesValue := func(letter rune) bool { return slices.Contains(flagsWithValues[verb], "-"+string(letter)) }
+	return strings.IndexFunc(arg, takesValue) == len(arg)-1
 }
 
 // selection divides the arguments of a verb into the services that they name and the flags.
@@ -84,7 +98,7 @@ func (v *revision) selection(verb string, args []string) (named, flags []string)
 			arg, _, _ = strings.Cut(arg, "=")
 		}
 		switch {
-		case v.service(arg) == nil || i > 0 && slices.Contains(flagsWithNames[verb], args[i-1]):
+		case v.service(arg) == nil || i > 0 && precedesValue(verb, args[i-1]):
 			flags = append(flags, arg)
 		case verb == "run": // The further arguments are the container's command.
 			return []string{arg}, flags

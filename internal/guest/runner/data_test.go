@@ -78,11 +78,15 @@ func TestComposeCommandRefusesAMigrationThatItCannotSkip(t *testing.T) {
 	for _, command := range []string{
 		"up -d", "up --no-deps", "up db front", "run web migrate", "run web pip install --no-deps", "scale web=2",
 		"up --no-attach migrate", "up --attach db", "run -u db web", "run --entrypoint migrate web",
+		"run -Tu db web", "run -uadmin web db", "run -Tunode web db", "run --env-from-file db web",
 	} {
 		_, _, err := g.ComposeCommand(strings.Fields(command), io.Discard)
 		require.ErrorContains(t, err, "would run the migration migrate again", command)
 	}
-	for _, command := range []string{"restart", "up web migrate", "run migrate", "up db", "run db ping web", "scale db=2", "run --no-deps web sh", "up web --no-deps", "up --help"} {
+	for _, command := range []string{
+		"restart", "up web migrate", "run migrate", "up db", "run db ping web", "scale db=2", "run --no-deps web sh", "up web --no-deps", "up --help",
+		"run -Tu web db", "run --user=web db", "up -dw db",
+	} {
 		var messages strings.Builder
 		_, _, err := g.ComposeCommand(strings.Fields(command), &messages)
 		require.NoError(t, err, command)
