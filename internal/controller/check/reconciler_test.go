@@ -278,6 +278,20 @@ func TestAClosedPortHidesNoPortThatSpeaksOnlyTLS(t *testing.T) {
 	})
 }
 
+func TestAPortKeepsItsFindingUntilItIsCheckedAgain(t *testing.T) {
+	c := &v1alpha1.ComputeContract{}
+	ports := []int32{80, 81, 443}
+	reportPorts(c, ports, []Result{{Verdict: Failing}, {Verdict: Failing}, {Verdict: Failing, SpeaksTLS: true}})
+
+	reportPorts(c, ports, []Result{{Verdict: Failing}, {Verdict: Undecided}, {Verdict: Undecided}})
+	require.Equal(t, []int32{80, 81}, c.Status.ClosedPorts)
+	require.Equal(t, []int32{443}, c.Status.TLSOnlyPorts)
+
+	reportPorts(c, ports, []Result{{Verdict: Passing}, {Verdict: Passing}, {Verdict: Undecided}})
+	require.Empty(t, c.Status.ClosedPorts)
+	require.Equal(t, fault.ReasonPortSpeaksTLS, compute.Reason(c, v1alpha1.ConditionRoutesOpen))
+}
+
 func TestFailureOutlastsARestartAndAStop(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.stored.Annotations = map[string]string{v1alpha1.AnnotationRoutePorts: "8080"}

@@ -71,13 +71,15 @@ func reportChecks(c *v1alpha1.ComputeContract, results []Result, requested bool)
 	}
 }
 
+// reportPorts keeps the earlier finding about a port that has no verdict yet, as after a restart of the controller.
 func reportPorts(c *v1alpha1.ComputeContract, ports []int32, results []Result) {
 	var closed, secure []int32
 	for i, r := range results {
-		if r.Verdict == Failing && r.SpeaksTLS {
-			secure = append(secure, ports[i])
-		} else if r.Verdict == Failing {
-			closed = append(closed, ports[i])
+		switch port := ports[i]; {
+		case r.Verdict == Failing && r.SpeaksTLS, r.Verdict == Undecided && slices.Contains(c.Status.TLSOnlyPorts, port):
+			secure = append(secure, port)
+		case r.Verdict == Failing, r.Verdict == Undecided && slices.Contains(c.Status.ClosedPorts, port):
+			closed = append(closed, port)
 		}
 	}
 	fail := func(reason string, port int32, cause string) {
