@@ -41,7 +41,7 @@ OWN_LDFLAGS = $(KUBE_LDFLAGS) $(VERSION_FLAG)=$(shell git describe --tags --alwa
 
 KUBE_PROGRAMS := bin/etcd bin/kube-apiserver bin/kube-controller-manager bin/kubectl
 # The additional programs of the test node.
-NODE_PROGRAMS := bin/kubelet bin/kube-scheduler bin/kube-proxy
+NODE_PROGRAMS := bin/kubelet bin/kube-scheduler bin/kube-proxy bin/etcdctl bin/etcdutl
 NODE_RUNTIME := bin/containerd bin/containerd-shim-runc-v2 bin/ctr bin/runc bin/kube-router
 
 # npm writes this file at the end of a successful installation.
@@ -538,6 +538,7 @@ bin/nfpm: hack/nfpm/go.mod hack/nfpm/go.sum
 	cd hack/nfpm && $(FAST_GC) $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/goreleaser/nfpm/v2/cmd/nfpm $(CURDIR)/$@
 
 bin/etcd: PROGRAM := go.etcd.io/etcd/server/v3
+bin/etcdctl bin/etcdutl: PROGRAM = go.etcd.io/etcd/$(@F)/v3
 bin/kube-%: PROGRAM = k8s.io/kubernetes/cmd/$(@F)
 bin/kubectl bin/kubelet: PROGRAM = k8s.io/kubernetes/cmd/$(@F)
 $(KUBE_PROGRAMS) $(NODE_PROGRAMS): test/controlplane/go.mod test/controlplane/go.sum

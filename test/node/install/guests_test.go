@@ -21,7 +21,7 @@ import (
 // checks that the installed controller can run a guest as a pod and as a virtual machine.
 func (n *node) guests(image string) {
 	n.Helper()
-	n.shell(n.root, n.docs("kubectl create namespace infra-guests\n"))
+	n.shell(n.root, n.docs("cluster-setup.md", "kubectl create namespace infra-guests\n"))
 	flags := []string{
 		"--controllers=deployments,hosting", "--kubernetes-guests-namespace=infra-guests", "--kubernetes-guests-for=*",
 		"--kubernetes-guests-agent-image=" + image, "--kubernetes-guests-address=" + os.Getenv("NODE_ADDRESS"),

@@ -9,8 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -104,19 +104,18 @@ func (n *node) image(name string) string {
 	return image
 }
 
-// docs returns the code block in docs/cluster-setup.md that starts with the given text.
-func (n *node) docs(begin string) string {
+// docs returns the first code block of a page in docs that starts with the given text.
+func (n *node) docs(page, begin string) string {
 	n.Helper()
-	doc, err := os.ReadFile(filepath.Join(n.root, "docs", "cluster-setup.md"))
+	doc, err := os.ReadFile(filepath.Join(n.root, "docs", page))
 	if err != nil {
 		n.Fatal(err)
 	}
-	_, commands, found := strings.Cut(string(doc), "\n```\n"+begin)
-	commands, _, _ = strings.Cut(commands, "\n```\n")
-	if !found {
-		n.Fatalf("docs/cluster-setup.md has no commands that begin with %q", begin)
+	block := regexp.MustCompile("(?s)```\\w*\n *(" + regexp.QuoteMeta(begin) + ".*?)\n *```").FindSubmatch(doc)
+	if block == nil {
+		n.Fatalf("docs/%s has no commands that begin with %q", page, begin)
 	}
-	return begin + commands
+	return string(block[1])
 }
 
 // ready returns the names of a component's ready pods.
@@ -160,8 +159,8 @@ func (n *node) volume() {
 }
 
 // TestInstall runs the commands in docs/cluster-setup.md on an empty cluster, and creates a first object.
-// It then checks that the installation survives a rolling update and the loss of pods. Finally, it
-// enables the gateway, and runs guests in the cluster.
+// It then checks that the installation survives a rolling update, the loss of pods and a restore of etcd.
+// Finally, it enables the gateway, and runs guests in the cluster.
 func TestInstall(t *testing.T) {
 	n := newNode(t)
 	serveDNS(t, os.Getenv("NODE_ADDRESS"), n.cluster)
@@ -171,7 +170,7 @@ func TestInstall(t *testing.T) {
 		t.Fatal(err)
 	}
 	image := n.image("registry.example.com/infra-apiserver")
-	n.shell(checkout, n.docs("mkdir -p deploy/mine "), "IMAGE="+image)
+	n.shell(checkout, n.docs("cluster-setup.md", "mkdir -p deploy/mine "), "IMAGE="+image)
 
 	infras := n.infra.SocialwebV1alpha1().Infras()
 	if _, err := infras.Create(t.Context(), &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "hello"}, Spec: v1alpha1.InfraSpec{Private: new(true)}}, metav1.CreateOptions{}); err != nil {
@@ -218,6 +217,7 @@ func TestInstall(t *testing.T) {
 			testwait.Until(t, "the API to respond", func() error { return get(t.Context()) })
 		})
 	}
+	t.Run("a snapshot of etcd is restored", func(t *testing.T) { n.in(t).restoreSnapshot() })
 	t.Run("the gateway answers through its Service", func(t *testing.T) { n.in(t).gateway(checkout) })
 	t.Run("it runs guests in the cluster", func(t *testing.T) { n.in(t).guests(image) })
 }
