@@ -49,20 +49,13 @@ func newCompose(f *factory, s Streams) *cobra.Command {
 
 // guardCompose warns of the commands that do not do what they would on the user's computer, and asks before one deletes data.
 func (s Streams) guardCompose(ctx context.Context, name string, args []string) error {
-	verb, rest := project.ComposeVerb(args)
-	has := func(short rune, long string) bool { // Compose also accepts --volume for --volumes.
-		return slices.ContainsFunc(rest, func(arg string) bool {
-			isShort := strings.HasPrefix(arg, "-") && !strings.HasPrefix(arg, "--")
-			return (strings.HasPrefix(arg, long) || isShort && strings.ContainsRune(arg, short)) && !strings.HasSuffix(arg, "=false")
-		})
-	}
-	switch {
-	case verb == "down" && has('v', "--volume"):
+	switch command := project.ParseComposeArgs(args); {
+	case command.Verb == "down" && command.Enabled("v", "volume", "volumes"):
 		fmt.Fprintf(s.Err, "Warning: this deletes the project's volumes, with all writes since the last backup. To save them first, run: kubectl infra backup %s\n", name)
 		return s.askToContinue(ctx, "the volumes are kept")
-	case verb == "cp" && !slices.Contains(rest, "-"):
+	case command.Verb == "cp" && !slices.Contains(command.Operands, "-"):
 		fmt.Fprintf(s.Err, "Warning: cp copies between a container and the guest, not your computer. To get a file from the guest, run: kubectl infra scp %s:FILE .\n", name)
-	case verb == "up" && has('V', "--renew-anon-volumes"):
+	case command.Verb == "up" && command.Enabled("V", "renew-anon-volumes"):
 		fmt.Fprintf(s.Err, "Warning: --renew-anon-volumes has no effect, because the guest names these volumes to keep their data. "+
 			"To renew one, remove its container, run `kubectl infra exec %s -- docker volume rm VOLUME`, and deploy again.\n", name)
 	}

@@ -99,6 +99,7 @@ func TestComposeWarnsOfCommandsThatDifferInAGuest(t *testing.T) {
 	for command, want := range map[string]string{
 		"down -v": "backup blog", "--profile all down --volumes": "backup blog", "down -vt 1": "backup blog", "cp db:/dump .": "scp blog:", "up -dV": "volume rm",
 		"down --remove-orphans": "^$", "exec db cp -v a b": "^$", "cp db:/dump -": "^$",
+		"down --volume": "backup blog", "down -vh=false": "backup blog", "down --volumes=0": "^$", "down -v=false": "^$",
 	} {
 		var messages strings.Builder
 		require.NoError(t, Streams{Err: &messages}.guardCompose(t.Context(), "blog", strings.Fields(command)))

@@ -126,14 +126,3 @@ func StopOrder(dependencies map[string][]string) (groups [][]string) {
 	}
 	return groups
 }
-
-// ComposeVerb returns the command in the arguments of docker compose, such as up, and the arguments that follow it.
-func ComposeVerb(args []string) (verb string, rest []string) {
-	takesValue := []string{"-f", "--file", "-p", "--project-name", "--profile", "--env-file", "--project-directory", "--ansi", "--progress", "--parallel"}
-	for i, arg := range args {
-		if !strings.HasPrefix(arg, "-") && (i == 0 || !slices.Contains(takesValue, args[i-1])) {
-			return arg, args[i+1:]
-		}
-	}
-	return "", nil
-}

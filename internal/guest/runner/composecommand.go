@@ -35,7 +35,8 @@ func (r *Runner) ComposeCommand(args []string, messages io.Writer) (all, environ
 
 // skipMigrations returns the flags with which a command repeats no finished migration that it does not name.
 func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, error) {
-	verb, rest := project.ComposeVerb(args)
+	command := project.ParseComposeArgs(args)
+	verb := command.Verb
 	if !slices.Contains([]string{"up", "start", "restart", "run", "scale"}, verb) {
 		return nil, nil
 	}
@@ -47,7 +48,7 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	if err != nil {
 		return nil, err
 	}
-	named, flags := v.selection(verb, rest)
+	named := v.selection(command)
 	var finished []string
 	for _, s := range v.services {
 		// The command run creates its own container.
@@ -55,7 +56,7 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 			finished = append(finished, s.name)
 			switch {
 			case slices.Contains(named, s.name):
-			case createsContainers(verb) && v.sharesVolumes(s) && v.startsImplicitly(s, named, flags):
+			case createsContainers(verb) && v.sharesVolumes(s) && v.startsImplicitly(s, named, command):
 				return nil, fmt.Errorf("this command would run the migration %s again, because another service names it in volumes_from: "+
 					"use start, restart or exec, or specify --no-deps and a service; to repeat the migration, run up %[1]s", s.name)
 			case m.State != migrationSucceeded:
@@ -71,54 +72,29 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	return []string{"--file", file}, r.writeJSON(file, override)
 }
 
-// flagsWithValues lists the flags of each verb that take a value, which can equal the name of a service.
-var flagsWithValues = map[string][]string{
-	"start":   {"--wait-timeout"},
-	"restart": {"-t", "--timeout"},
-	"up":      {"--attach", "--no-attach", "--exit-code-from", "--pull", "--scale", "-t", "--timeout", "--wait-timeout"},
-	"run": {
-		"--cap-add", "--cap-drop", "--entrypoint", "-e", "--env", "--env-from-file", "-l", "--label", "--name",
-		"-p", "--publish", "--pull", "-u", "--user", "-v", "--volume", "-w", "--workdir",
-	},
-}
-
-// precedesValue reports whether the argument after arg is the value of a flag. That is true for -u and -Tu, but not for -uroot.
-func precedesValue(verb, arg string) bool {
-	if strings.HasPrefix(arg, "--") || !strings.HasPrefix(arg, "-") {
-		return slices.Contains(flagsWithValues[verb], arg)
-	}
-	takesValue := func(letter rune) bool { return slices.Contains(flagsWithValues[verb], "-"+string(letter)) }
-	return strings.IndexFunc(arg, takesValue) == len(arg)-1
-}
-
-// selection divides the arguments of a verb into the services that they name and the flags.
-func (v *revision) selection(verb string, args []string) (named, flags []string) {
-	for i, arg := range args {
-		if verb == "scale" {
-			arg, _, _ = strings.Cut(arg, "=")
+// selection returns the services that a command names.
+func (v *revision) selection(command project.ComposeArgs) (named []string) {
+	for _, operand := range command.Operands {
+		if name, _, _ := strings.Cut(operand, "="); v.service(name) != nil { // An operand of scale is SERVICE=REPLICAS.
+			named = append(named, name)
 		}
-		switch {
-		case v.service(arg) == nil || i > 0 && precedesValue(verb, args[i-1]):
-			flags = append(flags, arg)
-		case verb == "run": // The further arguments are the container's command.
-			return []string{arg}, flags
-		default:
-			named = append(named, arg)
+		if command.Verb == "run" { // The further operands are the container's command.
+			break
 		}
 	}
-	return named, flags
+	return named
 }
 
 // startsImplicitly reports whether a command starts a service that it does not name.
-func (v *revision) startsImplicitly(s *service, named, flags []string) bool {
+func (v *revision) startsImplicitly(s *service, named []string, command project.ComposeArgs) bool {
 	switch {
-	case slices.Contains(flags, "--help"):
+	case command.Enabled("help"):
 		return false
 	case len(named) == 0:
 		return true
 	}
 	dependents := v.dependents([]string{s.name}) // Compose has added the services in volumes_from to depends_on.
-	return !slices.Contains(flags, "--no-deps") && slices.ContainsFunc(named, func(name string) bool { return dependents[name] != "" })
+	return !command.Enabled("no-deps") && slices.ContainsFunc(named, func(name string) bool { return dependents[name] != "" })
 }
 
 // createsContainers applies to the verbs that start services.

@@ -79,13 +79,14 @@ func TestComposeCommandRefusesAMigrationThatItCannotSkip(t *testing.T) {
 		"up -d", "up --no-deps", "up db front", "run web migrate", "run web pip install --no-deps", "scale web=2",
 		"up --no-attach migrate", "up --attach db", "run -u db web", "run --entrypoint migrate web",
 		"run -Tu db web", "run -uadmin web db", "run -Tunode web db", "run --env-from-file db web",
+		"up --no-deps --no-deps=false web", "run --name --no-deps web", "run --labels db web",
 	} {
 		_, _, err := g.ComposeCommand(strings.Fields(command), io.Discard)
 		require.ErrorContains(t, err, "would run the migration migrate again", command)
 	}
 	for _, command := range []string{
 		"restart", "up web migrate", "run migrate", "up db", "run db ping web", "scale db=2", "run --no-deps web sh", "up web --no-deps", "up --help",
-		"run -Tu web db", "run --user=web db", "up -dw db",
+		"run -Tu web db", "run --user=web db", "up -dw db", "up --no-deps=true web", "--profile up up --future=1 -- db",
 	} {
 		var messages strings.Builder
 		_, _, err := g.ComposeCommand(strings.Fields(command), &messages)
