@@ -64,6 +64,8 @@ type attempt struct {
 	// Started has the IDs of the containers that were started, and Shown the waits that were logged.
 	Started, Shown []string
 	Warnings       []string
+	// LogsShownAt is when the log of each service was last copied to the attempt's log.
+	LogsShownAt map[string]time.Time
 
 	Outcome project.Outcome
 	// Message explains the last failure for this Secret, and stays during a retry.

@@ -181,6 +181,9 @@ func (d *fakeDocker) RemoveNetwork(_ context.Context, name string) error {
 func (d *fakeDocker) Compose(_ context.Context, output io.Writer, args ...string) error {
 	if slices.Contains(args, "logs") {
 		fmt.Fprintln(output, "\x1b[2Kcannot log in with", modelPassword)
+		if !slices.Contains(args, "--since") {
+			fmt.Fprintln(output, "the first line of", args[len(args)-1])
+		}
 	}
 	return d.call(slices.Contains(args, "create"), func() error {
 		if !slices.Contains(args, "create") {

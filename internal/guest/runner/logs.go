@@ -16,14 +16,23 @@ import (
 var colors = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]")
 
 // showLogs adds the last lines of the services that do not work to the log, and those of their health checks.
-func (r *Runner) showLogs(ctx context.Context, w *world, problems []finding, log io.Writer) {
+// It omits the lines that the attempt has already shown.
+func (r *Runner) showLogs(ctx context.Context, w *world, a *attempt, problems []finding, log io.Writer) {
 	const maxBytes = 16 << 10
+	if a.LogsShownAt == nil {
+		a.LogsShownAt = map[string]time.Time{}
+	}
 	for _, problem := range problems {
 		if problem.Service == "" {
 			continue
 		}
+		args := w.composeArgs("logs", "--no-color", "--tail", "20")
+		if at, shown := a.LogsShownAt[problem.Service]; shown {
+			args = append(args, "--since", at.Format(time.RFC3339Nano))
+		}
+		a.LogsShownAt[problem.Service] = r.now()
 		var output bytes.Buffer
-		_ = r.docker.Compose(ctx, &output, w.composeArgs("logs", "--no-color", "--tail", "20", "--", problem.Service)...) // The output says why.
+		_ = r.docker.Compose(ctx, &output, append(args, "--", problem.Service)...) // The output says why.
 		for _, c := range containersOf(w.service(problem.Service), w.containers) {
 			if health := c.State.Health; health.Status == docker.Unhealthy && len(health.Log) > 0 {
 				fmt.Fprintf(&output, "The health check of %s has printed: %s\n", problem.Service, strings.TrimSpace(health.Log[len(health.Log)-1].Output))
@@ -35,12 +44,12 @@ func (r *Runner) showLogs(ctx context.Context, w *world, problems []finding, log
 }
 
 // showOnce warns of the first problem of each service, and adds its last lines.
-func (r *Runner) showOnce(ctx context.Context, w *world, problems []finding, shown map[string]bool, log io.Writer) {
+func (r *Runner) showOnce(ctx context.Context, w *world, a *attempt, problems []finding, shown map[string]bool, log io.Writer) {
 	for _, f := range problems {
 		if !shown[f.Service] {
 			shown[f.Service] = true
 			fmt.Fprintln(log, "Warning:", f)
-			r.showLogs(ctx, w, []finding{f}, log)
+			r.showLogs(ctx, w, a, []finding{f}, log)
 		}
 	}
 }

@@ -202,7 +202,7 @@ func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (
 	case len(plan.start) > 0:
 		return 0, r.start(ctx, w, a, plan.start, log)
 	case plan.outcome == project.Failed:
-		r.showLogs(ctx, w, plan.problems, log)
+		r.showLogs(ctx, w, a, plan.problems, log)
 		return 0, errors.New(join(plan.problems))
 	case plan.outcome == project.Succeeded:
 		warn(log, w.endless())
@@ -222,9 +222,8 @@ func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (
 			a.Shown = append(a.Shown, problem.String())
 			fmt.Fprintln(log, "Waiting:", problem)
 		}
-		if restarted := problem.Cause == projectreport.Restarting || problem.Cause == projectreport.Restarted; restarted && !slices.Contains(a.Shown, problem.Service) {
-			a.Shown = append(a.Shown, problem.Service)
-			r.showLogs(ctx, w, []finding{problem}, log)
+		if restarted := problem.Cause == projectreport.Restarting || problem.Cause == projectreport.Restarted; restarted && a.LogsShownAt[problem.Service].IsZero() {
+			r.showLogs(ctx, w, a, []finding{problem}, log)
 		}
 	}
 	return plan.recheckAfter, nil

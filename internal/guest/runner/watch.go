@@ -112,7 +112,7 @@ func (s *session) watch(ctx context.Context, secret project.SecretID, log io.Wri
 			v = broken
 		}
 		if started.Outcome == project.Succeeded { // Otherwise the attempt has shown them.
-			s.showOnce(ctx, w, problems, shown, log)
+			s.showOnce(ctx, w, a, problems, shown, log)
 		}
 		switch {
 		case v == passing:

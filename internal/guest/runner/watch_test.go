@@ -129,6 +129,15 @@ func TestOnlyServiceThatExitsIsBackWithinTheGatewaysHold(t *testing.T) {
 	require.NotContains(t, journal.String(), modelPassword)
 }
 
+func TestFailedUpdateShowsEachLogLineOnce(t *testing.T) {
+	t.Parallel()
+	p := newPlugin(t, services(`web: {image: "app:1", restart: always}`))
+	p.publish("app:1", "web", exitsAtOnce)
+	p.night(rollout.RolledBack)
+	require.Equal(t, 2, strings.Count(p.output.String(), "cannot log in"), "the log is read at the first restart and at the end")
+	require.Equal(t, 1, strings.Count(p.output.String(), "the first line of web"))
+}
+
 func TestServiceMayRestartUntilItsDatabaseAnswers(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{exitsAtOnce, "exit 1 10", "exit 1 30"} {
