@@ -12,6 +12,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -87,7 +88,7 @@ func (g *guest) problems() []Problem {
 	problems := g.ofContract(g.current, g.now)
 	for i := range problems {
 		if g.deployment.IsProject() {
-			problems[i].adaptToProject()
+			g.adaptToProject(&problems[i])
 		}
 		if problems[i].Reason == v1alpha1.ReasonSuperseded && compute.StartedEmpty(g.current) {
 			problems[i].preferStoredData()
@@ -108,11 +109,15 @@ func (g *guest) problems() []Problem {
 }
 
 // adaptToProject replaces the remedies that do not suit a Compose project.
-func (p *Problem) adaptToProject() {
+func (g *guest) adaptToProject(p *Problem) {
 	switch p.Reason {
 	case v1alpha1.ReasonCheckFailed:
 		p.Remedy = "See what fails, and let a running migration finish. If an update has broken the project, deploy a correction, or use deploy --rollback"
 		p.Command = p.command("exec NAME -- infra-compose check")
+		// The failed update is a problem of its own, but a notification can contain only this one.
+		if update := g.firstMatch(guestRules(fault.ConditionProjectUpdated), g.current.Status.Conditions, g.now); update != nil && update.Severity == Critical {
+			p.Remedy, p.Command = "The last update has failed, and could not be undone. "+update.Remedy, update.Command
+		}
 	case v1alpha1.ReasonPortClosed:
 		p.Remedy = "Compare the route with the published ports. Then correct it with expose, or deploy a service that listens on 0.0.0.0"
 		p.Command = p.command("compose NAME ps")
