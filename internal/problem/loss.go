@@ -49,6 +49,7 @@ func (w *Workspace) ofLosses(d *view.Deployment, shadowed bool, now time.Time) (
 			if getsAnotherGuest(d, loss) {
 				p.Remedy, p.Command[1] = "Start the old disk as a separate guest, and copy the missing data from it", d.Name+"-"+loss.Contract+"-old"
 			}
+			p.Remedy += ". A host that is offline, full or drained cannot do this, so in that case contact its owner before the deadline"
 		}
 		problems = append(problems, p)
 	}
