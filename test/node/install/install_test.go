@@ -64,7 +64,8 @@ func (n *node) in(t *testing.T) *node {
 // shell runs shell commands, such as those in the docs, and returns their output.
 func (n *node) shell(dir, commands string, env ...string) string {
 	n.Helper()
-	cmd := exec.Command("bash", "-euo", "pipefail", "-c", commands)
+	// The program timeout ends the shell's children too, which would otherwise keep the output open.
+	cmd := exec.Command("timeout", "--verbose", "--kill-after=10s", "6m", "bash", "-euo", "pipefail", "-c", commands)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), append(env, "PATH="+filepath.Join(n.root, "bin")+":"+os.Getenv("PATH"))...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -75,7 +76,7 @@ func (n *node) shell(dir, commands string, env ...string) string {
 
 // state returns the pods and events, for failure messages.
 func (n *node) state() string {
-	cmd := exec.Command(filepath.Join(n.root, "bin", "kubectl"), "-n", namespace, "get", "pods,events")
+	cmd := exec.Command(filepath.Join(n.root, "bin", "kubectl"), "-n", namespace, "get", "pods,events", "--request-timeout=30s")
 	out, _ := cmd.CombinedOutput()
 	return string(out)
 }
