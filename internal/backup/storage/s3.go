@@ -110,7 +110,11 @@ func (s *s3) fail(ctx context.Context, err error) error {
 	if codePattern.MatchString(response.Code) {
 		answer += " (" + s.keys.ReplaceAllString(response.Code, redacted) + ")"
 	}
-	switch {
+	switch exceeded := exceededCap(response); {
+	case exceeded != "":
+		answer += "; the account has exceeded its " + exceeded + ", so raise that cap (at Backblaze B2, on the page Caps & Alerts)"
+	case response.Code == "InvalidObjectState":
+		answer += "; the file is in an archive storage class, so move the backups to a class with immediate access, and remove the bucket's rule that archives them"
 	case response.StatusCode == http.StatusInsufficientStorage:
 		return unavailable(fmt.Errorf("%w: %s; free some space on that server", ErrNoSpace, answer))
 	case response.Code == minio.NoSuchBucket:
@@ -129,7 +133,8 @@ func (s *s3) fail(ctx context.Context, err error) error {
 
 // failWrite is like fail, but recognizes a key that may only read.
 func (s *s3) failWrite(ctx context.Context, err error) error {
-	if minio.ToErrorResponse(err).Code != minio.AccessDenied {
+	response := minio.ToErrorResponse(err)
+	if response.Code != minio.AccessDenied || exceededCap(response) != "" {
 		return s.fail(ctx, err)
 	}
 	return unavailable(fmt.Errorf("%w: %s answered with status %d (%s); check the keys, and their permissions to write and delete in the bucket %q",

@@ -96,6 +96,9 @@ func (s *setup) tryBackups(ctx context.Context) (err error) {
 	}
 	s.location.configure(&s.config)
 	s.line("Backups", "%s", s.location)
+	if warning := storage.CapWarning(s.location.bucket.URL); warning != "" {
+		s.line("", "Warning: %s", warning)
+	}
 	if sameDevice(s.location.dir, existingParent(s.config.DataDir)) {
 		s.line("", "Warning: that directory would be lost with this machine's disk. Check that its own disk is mounted.")
 	}
