@@ -30,7 +30,7 @@ var dataReasons = map[string]bool{
 	v1alpha1.ReasonBackupFailed: false, v1alpha1.ReasonRestoreFailed: false, v1alpha1.ReasonNoBackupYet: false,
 	v1alpha1.ReasonRestoring: false, v1alpha1.ReasonStandby: false, v1alpha1.ReasonFenced: false,
 	v1alpha1.ReasonBackedUp: false, v1alpha1.ReasonRestored: false, v1alpha1.ReasonNothingToRestore: false,
-	v1alpha1.ReasonPredecessorLost: false, v1alpha1.ReasonPathNotDeclared: false, v1alpha1.ReasonStopped: false,
+	v1alpha1.ReasonPredecessorLost: false, v1alpha1.ReasonPathNotDeclared: false, v1alpha1.ReasonStopped: false, fault.ReasonBackupUnreadable: true,
 }
 
 // dataProblem describes what keeps a guest from making progress, in the form ": reason". It returns

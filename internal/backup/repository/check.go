@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
-	"socialweb.computer/infra-apiserver/internal/backup/storage"
 )
 
 // checkDays is the number of days in which Check rereads every pack once.
@@ -21,7 +20,7 @@ const concurrentChecks = 8
 
 // Check rereads the index, the snapshots and today's thirtieth of the packs, and verifies that all packs exist. It marks
 // damaged packs, so that the next backup saves their blobs again, and removes no backup. It returns ErrDamaged until Prune
-// has repaired the damage, and ErrLocked during pruning.
+// has repaired the damage, ErrRefused until the storage returns a pack that it has refused, and ErrLocked during pruning.
 func (r *Repository) Check(ctx context.Context) error {
 	w, err := r.begin(ctx, checkLock, 0)
 	if err != nil {
@@ -30,6 +29,12 @@ func (r *Repository) Check(ctx context.Context) error {
 	defer func() { _ = w.Close(ctx) }()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if err := r.recheckRefused(ctx); err != nil {
+		return err
+	}
+	if err := r.probeOldest(ctx); err != nil {
+		return err
+	}
 	today := r.clock.Now().Unix() / int64(day.Seconds())
 	var due []*pack
 	for id, p := range r.index.packs {
@@ -79,7 +84,7 @@ func (r *Repository) NeedsCheck() bool {
 	return len(r.index.broken)+len(r.brokenSnapshots)+len(r.brokenKeys) > 0
 }
 
-// checkPacks marks the packs that are corrupt.
+// checkPacks marks the packs that are corrupt, and stops at one that is refused.
 func (r *Repository) checkPacks(ctx context.Context, packs []*pack) error {
 	var marking sync.Mutex
 	for part := range slices.Chunk(packs, concurrentChecks) {
@@ -104,8 +109,8 @@ func (r *Repository) checkPack(ctx context.Context, p *pack) error {
 		hash := sha256.New()
 		for offset, size := int64(0), p.size(); offset < size; offset += 2 * packSize {
 			data, err := r.backend.Load(ctx, fileName(dataDir, p.id), offset, 2*packSize)
-			if err != nil && !errors.Is(err, storage.ErrNotFound) && !errors.Is(err, storage.ErrUnreadable) {
-				return err
+			if isRefusal(err) {
+				return r.markRefused(ctx, p.id, err)
 			}
 			hash.Write(data)
 		}

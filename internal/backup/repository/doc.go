@@ -40,4 +40,7 @@
 // If a pack fails verification, an empty file in the directory "damaged" marks it. Restic ignores that directory. Backups do
 // not deduplicate against marked or missing packs. Pruning copies the intact blobs of a marked pack, and of a pack whose index
 // was lost, and then removes the pack.
+//
+// A pack that the storage refuses to return is not damaged. An empty file in the directory "refused" only makes each check
+// read it again.
 package repository

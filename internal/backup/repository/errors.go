@@ -10,6 +10,8 @@ var (
 	ErrWrongPassword = errors.New("the password does not open the backup repository")
 	// ErrDamaged means that stored data is missing or fails verification.
 	ErrDamaged = errors.New("the backup repository is damaged")
+	// ErrRefused means that the storage lists a pack, but fails to return it, as in an archive tier. The pack may be intact.
+	ErrRefused = errors.New("a listed file cannot be read")
 	// ErrLocked means that another process uses the repository. The operation can be retried.
 	ErrLocked = errors.New("the backup repository is in use")
 	// ErrSuperseded means that another guest owns the highest generation.

@@ -24,6 +24,7 @@ const (
 	indexDir     = "index"
 	dataDir      = "data"
 	damagedDir   = "damaged"
+	refusedDir   = "refused"
 	secretsDir   = "secrets"
 )
 

@@ -166,7 +166,11 @@ func verify(ctx context.Context, repo *repository.Repository, chosen repository.
 				return err
 			}
 		}
-		return repo.Verify(ctx, s.Tree, limit)
+		err := repo.Verify(ctx, s.Tree, limit)
+		if errors.Is(err, storage.ErrUnavailable) && ctx.Err() == nil {
+			return fmt.Errorf("%w: %w", repository.ErrRefused, err)
+		}
+		return err
 	}
 	err := check(ctx, chosen)
 	if err == nil {

@@ -69,7 +69,8 @@ func (p *pass) backUp(ctx context.Context) (err error) {
 		return err
 	}
 	damaged := compute.Reason(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged
-	if damaged && manualToken(p.c) != "" && !compute.MayBeFenced(p.c) {
+	recheck := damaged || maintenanceOverdue(p.c, p.began)
+	if recheck && manualToken(p.c) != "" && !compute.MayBeFenced(p.c) {
 		_ = p.maintain(ctx) // The user may have repaired the storage. The backup reports any remaining damage.
 	}
 	s, err := p.backUpAndContinue(ctx)
@@ -320,6 +321,7 @@ func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult)
 		message = cmp.Or(p.memory.damage, "the storage has a missing or corrupt file, and has not passed a check since; "+message)
 	}
 	p.set(v1alpha1.ConditionBackedUp, status, reason, message+warning)
+	p.reportUnreadable()
 }
 
 // forget removes this controller's part of the status from a contract that no longer has data.

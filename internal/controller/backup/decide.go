@@ -9,6 +9,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -203,7 +204,8 @@ func untilBackup(c *v1alpha1.ComputeContract, m *memory, now time.Time) time.Dur
 	last := compute.LastBackup(c)
 	reason := compute.Reason(c, v1alpha1.ConditionBackedUp)
 	ignoredExclude := reason == v1alpha1.ReasonAgentTooOld && compute.DataFailure(c.Status.Conditions, v1alpha1.ConditionBackedUp) == nil
-	completed := ignoredExclude || slices.Contains(completedReasons, reason)
+	stillUnreadable := reason == fault.ReasonBackupUnreadable && backupsUnreadable(c, now)
+	completed := ignoredExclude || stillUnreadable || slices.Contains(completedReasons, reason)
 	if last.IsZero() || m.repairOwed || !completed {
 		return 0
 	}

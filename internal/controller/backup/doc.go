@@ -1,5 +1,5 @@
 // Package backup moves the data of ComputeContracts between their guests and their repositories. It
-// writes status.data and the conditions BackedUp, Restored and PortsReturned. The deployment controller writes the
+// writes status.data and the conditions BackedUp, BackupsMaintained, Restored and PortsReturned. The deployment controller writes the
 // instructions: spec.data, spec.backup and spec.dataRole.
 //
 // Each reconcile reads the contract from the server, chooses one task without I/O (decide.go), and

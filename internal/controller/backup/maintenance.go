@@ -19,7 +19,7 @@ import (
 )
 
 // scheduleMaintenance makes maintenance due at once if a task has filled the storage, which other
-// contracts share, or has met new damage. The argument is the task's error.
+// contracts share, has met new damage, or has ended an outage. The argument is the task's error.
 func (p *pass) scheduleMaintenance(err error) {
 	if p.task == taskMaintain || p.repo == nil {
 		return
@@ -28,7 +28,8 @@ func (p *pass) scheduleMaintenance(err error) {
 	m.noSpace = errors.Is(err, storage.ErrNoSpace)
 	m.full = m.full || m.noSpace
 	newDamage := err == nil && (m.damage == "" && p.repo.NeedsCheck() || m.unmarked && p.task == taskScheduledBackup)
-	if m.noSpace || newDamage {
+	outageEnded := err == nil && m.failures > 0 && maintenanceFailure(p.c) != nil
+	if m.noSpace || newDamage || outageEnded {
 		m.maintenanceOwed, m.maintainedAt = true, time.Time{}
 	}
 }
@@ -47,7 +48,7 @@ func (p *pass) shareDamage(err error) {
 	}
 }
 
-// shareFinding tells the guest that owns a repository about the damage that a query has found.
+// shareFinding tells the guest that owns a repository about the damage or refusal that a query has found.
 func (r *Reconciler) shareFinding(q *recovery.PendingQuery, damage error) {
 	for _, c := range r.API.Sharing(q.Workspace, v1alpha1.BackupRepository(q.Name, q.Contract)) {
 		if compute.Ended(c) || !compute.OwnsData(c) || ptr.Deref(c.Spec.Backup.SecretRef, v1alpha1.SecretReference{}).Name != q.Secret.Name {
@@ -60,11 +61,16 @@ func (r *Reconciler) shareFinding(q *recovery.PendingQuery, damage error) {
 	}
 }
 
-// reportFinding shows the damage that a query has found. A rehearsal must not change the storage, so the repair waits for
+// reportFinding shows the damage or refusal that a query has found. A rehearsal must not change the storage, so the repair waits for
 // the next backup.
 func (p *pass) reportFinding() {
-	if damage, found := p.findings.LoadAndDelete(p.key); found {
-		p.memory.damage, p.memory.unmarked = explain(p.c, damage.(error), "").message, true
+	found, _ := p.findings.LoadAndDelete(p.key)
+	switch finding, _ := found.(error); {
+	case errors.Is(finding, repository.ErrRefused):
+		p.reportMaintenance(finding)
+		p.memory.maintainedAt = p.Clock.Now()
+	case finding != nil:
+		p.memory.damage, p.memory.unmarked = explain(p.c, finding, "").message, true
 	}
 	if p.memory.unmarked && compute.Condition(p.c, v1alpha1.ConditionBackedUp, metav1.ConditionTrue) != nil {
 		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonRepositoryDamaged, p.memory.damage)
@@ -77,20 +83,25 @@ func (p *pass) markFinding(ctx context.Context) error {
 	if !m.unmarked || len(p.snapshots) == 0 {
 		return nil
 	}
-	chosen, _ := chooseSnapshot(p.snapshots, p.c.Spec.Data) // Without a choice, no query has verified anything.
-	s := ptr.Deref(chosen.snapshot, p.snapshots[0])
-	if !s.Secret.IsZero() {
-		_, _ = p.repo.Secret(ctx, s.Secret) // The read marks a corrupt pack.
-	}
-	if err := p.repo.MarkDamage(ctx, s.Tree, recovery.VerifiedBytes); err != nil {
+	if err := p.repeatQuery(ctx); err != nil {
 		return err
 	}
 	m.unmarked, m.repairOwed, m.maintenanceOwed = false, true, true
 	return nil
 }
 
-// maintain rereads a part of the repository and prunes it. Only damage is reported in the status. The
-// next backup reports any other problem of the storage.
+// repeatQuery reads what a query verifies, and marks the packs that are corrupt or refused.
+func (p *pass) repeatQuery(ctx context.Context) error {
+	chosen, _ := chooseSnapshot(p.snapshots, p.c.Spec.Data) // Without a choice, no query has verified anything.
+	s := ptr.Deref(chosen.snapshot, p.snapshots[0])
+	if !s.Secret.IsZero() {
+		_, _ = p.repo.Secret(ctx, s.Secret) // The read marks a corrupt pack.
+	}
+	return p.repo.MarkDamage(ctx, s.Tree, recovery.VerifiedBytes)
+}
+
+// maintain rereads a part of the repository and prunes it. It returns damage, and reports any other
+// failure in the condition BackupsMaintained.
 func (p *pass) maintain(ctx context.Context) error {
 	if err := p.lock(); err != nil {
 		return err
@@ -101,6 +112,7 @@ func (p *pass) maintain(ctx context.Context) error {
 		return ctx.Err()
 	}
 	p.measure(operationMaintenance, &err)
+	p.reportMaintenance(err)
 	m.maintainedAt = p.Clock.Now()
 	if !m.noSpace { // Without its backoff, a backup that is too large would fill the storage again at once.
 		m.failedAt = time.Time{}
@@ -138,9 +150,12 @@ func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
 	if err := p.markFinding(ctx); err != nil {
 		return false, err
 	}
-	damage := p.repo.Check(ctx)
-	if damage != nil && !errors.Is(damage, repository.ErrDamaged) || p.c.Spec.Backup.Paused || len(p.others()) > 0 {
-		return false, damage
+	finding := p.repo.Check(ctx)
+	if finding == nil && readRefused(p.c) && len(p.snapshots) > 0 { // A query may have met a pack that is not due.
+		finding = p.repeatQuery(ctx)
+	}
+	if finding != nil && !isFinding(finding) || p.c.Spec.Backup.Paused || len(p.others()) > 0 {
+		return false, finding
 	}
 	if err := p.confirm(ctx); err != nil {
 		return false, err
@@ -148,7 +163,12 @@ func (p *pass) checkAndPrune(ctx context.Context) (pruned bool, err error) {
 	if err = p.repo.Prune(ctx, p.policy()); err == nil {
 		err = p.list(ctx)
 	}
-	return true, errors.Join(damage, err)
+	return true, errors.Join(finding, err)
+}
+
+// isFinding reports whether an error concerns particular files of a repository, which pruning removes once they have expired.
+func isFinding(err error) bool {
+	return errors.Is(err, repository.ErrDamaged) || errors.Is(err, repository.ErrRefused)
 }
 
 func (p *pass) policy() repository.Policy {

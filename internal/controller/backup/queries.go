@@ -65,7 +65,7 @@ func (c *Controller) answerQueries(ctx context.Context) {
 // answerQuery is like Answer, but also tests the controller's permission for a guest's Secret, and passes damage on.
 func (r *Reconciler) answerQuery(ctx context.Context, q *recovery.PendingQuery) (recovery.BackupAnswer, error) {
 	answer, err := Answer(ctx, r.Storage, q.Workspace, q.BackupRequest)
-	if q.Verify && q.From == "" && errors.Is(err, repository.ErrDamaged) {
+	if q.Verify && q.From == "" && isFinding(err) {
 		r.shareFinding(q, err)
 	}
 	if answer.Report != nil && q.Inspect.GuestSecret.Name != "" && r.Secrets != nil {

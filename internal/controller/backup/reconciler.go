@@ -96,6 +96,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 		p.c.Status.Data.Progress = nil
 	}
 	p.reportAge()
+	p.reportUnreadable()
 	if err := p.save(ctx); err != nil {
 		p.memory.inspected = false
 		return time.Time{}, framework.IgnoreGone(err)
@@ -109,7 +110,7 @@ func (r *Reconciler) recall(k Key, c *v1alpha1.ComputeContract) *memory {
 	found, _ := r.memories.Load(k)
 	m, _ := found.(*memory)
 	if m == nil || m.inputs.uid != c.UID {
-		m = &memory{}
+		m = &memory{maintenanceOwed: maintenanceFailure(c) != nil}
 		if known := compute.DataFailure(c.Status.Conditions, v1alpha1.ConditionBackedUp); known != nil && known.Reason == v1alpha1.ReasonRepositoryDamaged {
 			m.damage, m.maintenanceOwed, m.repairOwed, m.unmarked = known.Message, true, true, true
 		}

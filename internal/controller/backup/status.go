@@ -35,7 +35,7 @@ const (
 
 // ownConditions are the conditions that this controller writes. Unlike status.message, conditions are
 // not published, so their messages can name locations, backups and files.
-var ownConditions = []string{v1alpha1.ConditionBackedUp, v1alpha1.ConditionRestored, v1alpha1.ConditionPortsReturned}
+var ownConditions = []string{v1alpha1.ConditionBackedUp, v1alpha1.ConditionRestored, v1alpha1.ConditionPortsReturned, fault.ConditionBackupsMaintained}
 
 // normalReasons are the reasons that need no action. All others produce Warning Events.
 var normalReasons = []string{

@@ -14,6 +14,20 @@ import (
 // ReasonRepositoryUnreadable is a reason of BackedUp. Unlike RepositoryDamaged, it means that the damage prevents new backups.
 const ReasonRepositoryUnreadable = "RepositoryUnreadable"
 
+// ConditionBackupsMaintained is False while the daily check or prune of a guest's backups fails, and otherwise absent.
+const ConditionBackupsMaintained = "BackupsMaintained"
+
+const (
+	// ReasonBackupUnreadable is a reason of BackupsMaintained, and after MaintenancePatience also of BackedUp. It means that the
+	// storage lists a file, but does not return it. Unlike RepositoryDamaged, it does not mean that data is lost.
+	ReasonBackupUnreadable = "BackupUnreadable"
+	// ReasonMaintenanceFailed is the reason of BackupsMaintained for any other failure.
+	ReasonMaintenanceFailed = "MaintenanceFailed"
+)
+
+// MaintenancePatience is how long the check or prune of backups may fail before that is a problem.
+const MaintenancePatience = 24 * time.Hour
+
 // ReasonPortSpeaksTLS is a reason of RoutesOpen. It means that the service behind a route refuses plain HTTP.
 const ReasonPortSpeaksTLS = "PortSpeaksTLS"
 
@@ -33,6 +47,7 @@ const (
 	unmetChecks  = "do not pass their checks"
 	createSecret = "Create the Secret, and allow the controller to read it"
 	noResize     = "A resize would discard this guest's files, because it has no data paths. Log in, and make it use less"
+	allowReads   = "Make the storage return the file, for example by moving it out of an archive storage class. Then take a backup, which checks again"
 	moreDisk     = "Log in and delete files, or give the guest a larger disk"
 )
 
@@ -187,10 +202,19 @@ var otherRules = []Rule{{
 			"If you cannot repair it, move the repository's directory out of the storage, and add --claim to start a new one",
 	},
 }, {
+	When: When{Condition: v1alpha1.ConditionBackedUp, Reason: ReasonBackupUnreadable}, Owner: backup,
+	Group: Data, Problem: Problem{Severity: Warning, Remedy: allowReads, Command: "backup NAME"},
+}, {
 	When: When{Condition: v1alpha1.ConditionBackedUp, Except: harmlessDataReasons}, Owner: backup,
 	Group: Data, Problem: Problem{
 		Severity: Warning, Remedy: "Remove the cause, and take a backup", Command: "backup NAME",
 		Names: "BackupFailed, HookFailed, Inconsistent, LinkOutsidePaths, Overdue, PathMissing, RepositoryMissing, StorageUnavailable, WrongPassword",
+	},
+}, {
+	When: When{Condition: ConditionBackupsMaintained, Status: isFalse}, Owner: backup,
+	Group: Data, Problem: Problem{
+		After: MaintenancePatience, Severity: Warning, Remedy: "Remove the cause, and take a backup, which checks and prunes again", Command: "backup NAME",
+		Names: "BackupUnreadable, MaintenanceFailed",
 	},
 }, {
 	When: When{Condition: v1alpha1.ConditionReceiptCurrent, Status: isFalse}, Owner: requester,
