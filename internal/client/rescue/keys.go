@@ -1,7 +1,6 @@
 package rescue
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -44,14 +43,24 @@ func (r *Rescue) keysByIndex(ctx context.Context) (map[int][]byte, error) {
 	return keys, err
 }
 
-// lastingKey returns the position of the first supplied key that opens a backup of this account, or -1. The key of another
-// account would give that account's owner access to all new guests.
+// lastingKey returns the position of the supplied key that new guests use, or -1 if no key opens a backup of this account.
+// An export starts with the current key. After --new-key, that key may open no backup yet, while the stolen one opens all.
+// The key of another account is skipped, because it would give that account's owner access to all new guests.
 func (p *Plan) lastingKey() int {
-	return slices.IndexFunc(p.rescue.Keys, func(key []byte) bool {
-		return slices.ContainsFunc(p.facts.Backups, func(b recoverplan.Backup) bool {
-			return bytes.Equal(p.stored[b.Ref].key, key) && strings.HasPrefix(b.Award, "at://"+p.facts.DID+"/")
-		})
-	})
+	own, foreign := map[string]bool{}, map[string]bool{}
+	for _, b := range p.facts.Backups {
+		switch key := p.stored[b.Ref].key; {
+		case key == nil:
+		case strings.HasPrefix(b.Award, "at://"+p.facts.DID+"/"):
+			own[string(key)] = true
+		default:
+			foreign[string(key)] = true
+		}
+	}
+	if len(own) == 0 {
+		return -1
+	}
+	return slices.IndexFunc(p.rescue.Keys, func(key []byte) bool { return own[string(key)] || !foreign[string(key)] })
 }
 
 // importKeys adds the supplied keys to the installation, and selects the key of new guests.
@@ -108,8 +117,8 @@ func (p *Plan) keyNote() string {
 		return "New guests and new repositories get this installation's own key. " + p.exposed()
 	case i < 0 || p.rescue.Rehearsal && len(p.Steps) == 0:
 		return ""
-	case i > 0:
-		return fmt.Sprintf("Key %d in your file is the first that opens a backup, so this installation adopts it. If that key may have been stolen, add --new-key.", i+1)
+	case len(p.rescue.Keys) > 1:
+		return fmt.Sprintf("This installation adopts key %d in your file, unless it has already chosen one. If anyone else may have that key, add --new-key.", i+1)
 	}
 	return "This installation adopts your recovery key, unless it has already chosen one. " + stolen
 }

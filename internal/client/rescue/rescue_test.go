@@ -69,13 +69,18 @@ func TestKeyOfNewGuests(t *testing.T) {
 		note    string
 	}{
 		"the recovered key":         {func(*site) {}, savedKey, true, "add --new-key"},
-		"a key that opens nothing":  {func(s *site) { s.Keys = [][]byte{otherKey, savedKey} }, savedKey, true, "Key 2 in your file"},
+		"a key from --new-key":      {func(s *site) { s.Keys = [][]byte{otherKey, savedKey} }, otherKey, true, "key 1 in your file"},
 		"a stolen machine":          {func(s *site) { s.NewKey = true }, ownKey, false, "still opens the repositories blog/guest, wiki/guest"},
 		"an earlier server":         {func(s *site) { s.earlier = true }, ownKey, false, ""},
 		"a repository of this site": {func(s *site) { s.repositories["wiki"].key = ownKey }, savedKey, false, ""},
 		"a guest of this site":      {func(s *site) { s.serve("wiki") }, savedKey, false, ""},
 		"a locked repository":       {func(s *site) { s.repositories["wiki"].key = otherKey }, savedKey, true, "backups above that cannot be opened"},
 		"an unreadable repository":  {func(s *site) { s.repositories["wiki"].unreadable = true }, savedKey, true, ""},
+		"another account's key comes first": {func(s *site) {
+			s.Keys = [][]byte{otherKey, savedKey}
+			s.repositories["wiki"].key = otherKey
+			s.repositories["wiki"].award = market.URI(bob, recovery.AwardKey("wiki"))
+		}, savedKey, true, "key 2 in your file"},
 		"another account's key": {func(s *site) {
 			delete(s.repositories, "wiki")
 			s.Names, s.repositories["blog"].award = []string{"blog"}, market.URI(bob, recovery.AwardKey("blog"))
