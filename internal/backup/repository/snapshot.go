@@ -46,6 +46,8 @@ type Snapshot struct {
 	Kind Kind
 	// Inconsistent means that files changed while they were read.
 	Inconsistent bool
+	// OutsideLinks lists symbolic links to data that the snapshot lacks. It is empty if an earlier release wrote the snapshot.
+	OutsideLinks []string
 	// AppliedFrom lists the last 32 values of data.from that have been applied, with the oldest first.
 	AppliedFrom []string
 	// CopyOf is the ID that the snapshot has in the repository from which it was copied.
@@ -146,6 +148,7 @@ const (
 	tagSize         = "infra.size"
 	tagKey          = "infra.authorizedKey"
 	tagInconsistent = "infra.inconsistent"
+	tagOutsideLink  = "infra.outsideLink"
 	tagFrom         = "infra.from"
 	tagAward        = "infra.award"
 	tagArchitecture = "infra.architecture"
@@ -187,6 +190,9 @@ func (s Snapshot) encode() storedSnapshot {
 		if label := key + "=" + s.SecretLabels[key]; i < maxSecretLabels && len(label) <= maxSecretTagSize {
 			tag(tagSecretLabel, label)
 		}
+	}
+	for _, link := range s.OutsideLinks {
+		tag(tagOutsideLink, link)
 	}
 	for _, from := range s.AppliedFrom {
 		tag(tagFrom, from)
@@ -233,6 +239,8 @@ func (stored storedSnapshot) decode(id format.ID) Snapshot {
 			}
 			key, label, _ := strings.Cut(value, "=")
 			s.SecretLabels[key] = label
+		case tagOutsideLink:
+			s.OutsideLinks = append(s.OutsideLinks, value)
 		case tagFrom:
 			s.AppliedFrom = append(s.AppliedFrom, value)
 		}

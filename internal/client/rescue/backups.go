@@ -53,6 +53,7 @@ func (p *Plan) readBackups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	p.lacksCurrentKey = r.usesKeys() && keys[0] == nil
 	answers, errs := queryEach(refs, func(ref recoverplan.Ref) (recovery.BackupAnswer, error) {
 		return r.Storage.RequestBackups(ctx, r.request(ref))
 	})

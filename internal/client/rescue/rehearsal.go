@@ -15,7 +15,7 @@ import (
 // A Finding says what the loss of the installation would mean for one contract.
 type Finding struct {
 	Name, Text string
-	// Fails is true if the contract has a backup that would not return.
+	// Fails is true if the contract has a backup or declared data that would not return.
 	Fails bool
 }
 
@@ -34,7 +34,7 @@ func (p *Plan) Findings(now time.Time) (findings []Finding) {
 }
 
 func (p *Plan) judge(item *recoverplan.Item, now time.Time) (text string, fails bool) {
-	switch b, report := item.Backup, p.report(item.Ref); {
+	switch b := item.Backup; {
 	case item.State == recoverplan.NewerData:
 		return p.Describe(item, ""), true
 	case item.Elsewhere && item.Location.Name != "":
@@ -46,6 +46,8 @@ func (p *Plan) judge(item *recoverplan.Item, now time.Time) (text string, fails 
 		return "it had backups, but the storage has none; check the storage", true
 	case b == nil && item.HasData() && item.Request == nil:
 		return "this storage has no backup of its data; add --secret NAME for another storage", true
+	case b == nil && item.HasData() && ownsData(item.Request):
+		return "its data has no backup; run: kubectl infra backup " + Name(item), true
 	case b == nil:
 		return "has no backups, so its files would be lost with its host", false
 	case b.Locked:
@@ -58,12 +60,25 @@ func (p *Plan) judge(item *recoverplan.Item, now time.Time) (text string, fails 
 		return "no backup has its manifest; take a new backup", true
 	case p.lacksSecret(item):
 		return fmt.Sprintf("its backup lacks the Secret %s; take a new backup, or create that Secret before you recover", item.Secret().Name), true
-	case report == nil:
-		return "has a backup from " + ago(now, b.Time) + ", which this server checks only in part", false
-	default:
-		return fmt.Sprintf("would return with backup %.8s from %s, which has %s%s",
-			report.Backup.ID, ago(now, report.Backup.Time.Time), units.FormatSize(report.Backup.Size), describeSkipped(report)), false
 	}
+	if gap := p.gap(item, now); gap != "" {
+		return gap, true
+	}
+	return p.describeReturn(item, now), false
+}
+
+// describeReturn describes a backup that has passed the rehearsal.
+func (p *Plan) describeReturn(item *recoverplan.Item, now time.Time) string {
+	report := p.report(item.Ref)
+	if report == nil {
+		return "has a backup from " + ago(now, item.Backup.Time) + ", which this server checks only in part"
+	}
+	b := report.Backup
+	text := fmt.Sprintf("would return with backup %.8s from %s, which has %s", b.ID, ago(now, b.Time.Time), units.FormatSize(b.Size))
+	if b.Inconsistent {
+		text += " and is inconsistent, because files changed while it was taken"
+	}
+	return text + describeSkipped(report)
 }
 
 // lacksSecret ignores the Secret of a guest that the installation has, because both would be lost together.

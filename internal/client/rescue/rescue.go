@@ -74,6 +74,8 @@ type Plan struct {
 	stored map[recoverplan.Ref]*stored
 	// failed has the error of each Infra for which Apply has skipped steps.
 	failed map[string]error
+	// lacksCurrentKey is true if the user has supplied keys, but not the one that the installation gives to new guests.
+	lacksCurrentKey bool
 	// keysSuffice is true if Apply has found that nothing needs other keys than the supplied ones.
 	keysSuffice bool
 }
@@ -118,6 +120,11 @@ func (r *Rescue) Plan(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	p.checkOffer(offer)
+	if r.Rehearsal {
+		p.warnOfRisks(offer)
+	} else {
+		p.warnOfGaps()
+	}
 	if err := p.checkSecrets(ctx); err != nil {
 		return nil, err
 	}

@@ -86,7 +86,8 @@ func describeRepository(ctx context.Context, backend storage.Backend, passwords 
 	if err != nil {
 		return answer, err
 	}
-	chosen, err := chooseForQuery(snapshots, manifest, q)
+	data := declaredData(manifest, q)
+	chosen, err := chooseForQuery(snapshots, data, q)
 	if err == nil && q.Verify {
 		err = verify(ctx, repo, *chosen.snapshot, snapshots, q)
 	}
@@ -97,7 +98,7 @@ func describeRepository(ctx context.Context, backend storage.Backend, passwords 
 		return answer, err
 	}
 	if q.Inspect != nil {
-		answer.Report = reportOf(chosen)
+		answer.Report = reportOf(chosen, data)
 	}
 	if q.ReadSecret {
 		answer.SealedSecret, err = sealedSecret(ctx, repo, *chosen.snapshot, passwords[answer.KeyIndex])
@@ -119,14 +120,21 @@ func readManifest(ctx context.Context, repo *repository.Repository, snapshots re
 	return manifest, err
 }
 
+// declaredData returns the settings of the contract that receives a backup, or nil if they are unknown.
+func declaredData(manifest *v1alpha1.Infra, q recovery.BackupRequest) *v1alpha1.ContractData {
+	switch {
+	case q.Inspect != nil && q.Inspect.Data != nil:
+		return q.Inspect.Data
+	case manifest != nil:
+		return find.First(manifest.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == q.Contract }).Data
+	}
+	return nil
+}
+
 // chooseForQuery returns the backup that a new guest will receive. A query without Verify is for a guest that still
 // exists, whose Secret is that of the newest backup.
-func chooseForQuery(snapshots repository.Snapshots, manifest *v1alpha1.Infra, q recovery.BackupRequest) (choice, error) {
+func chooseForQuery(snapshots repository.Snapshots, data *v1alpha1.ContractData, q recovery.BackupRequest) (choice, error) {
 	inspection := ptr.Deref(q.Inspect, recovery.Inspection{})
-	data := inspection.Data
-	if data == nil && manifest != nil {
-		data = find.First(manifest.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == q.Contract }).Data
-	}
 	switch _, err := snapshots.Find(inspection.Latest); {
 	case q.From != "":
 		s, err := snapshots.Find(q.From)
@@ -146,10 +154,15 @@ func chooseForQuery(snapshots repository.Snapshots, manifest *v1alpha1.Infra, q 
 	return chosen, nil
 }
 
-func reportOf(c choice) *recovery.BackupReport {
+func reportOf(c choice, data *v1alpha1.ContractData) *recovery.BackupReport {
 	report := &recovery.BackupReport{Backup: listed(repository.Snapshots{*c.snapshot})[0], Architecture: c.snapshot.Architecture}
 	if c.skipped != nil {
 		report.Skipped = &listed(repository.Snapshots{*c.skipped})[0]
+	}
+	report.OutsideLinks = c.snapshot.OutsideLinks
+	if data != nil {
+		contained := &v1alpha1.ContractData{Paths: c.snapshot.Paths}
+		report.MissingPaths = slices.DeleteFunc(slices.Clone(data.Paths), contained.Covers)
 	}
 	return report
 }

@@ -199,7 +199,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	}
 	s = repository.Snapshot{
 		Tree: result.Tree, Paths: result.Paths, Size: result.Size, Inconsistent: result.Inconsistent != "",
-		Kind: kind, Generation: generation, AuthorizedKey: p.c.Status.Attempt.AuthorizedKey,
+		Kind: kind, Generation: generation, AuthorizedKey: p.c.Status.Attempt.AuthorizedKey, OutsideLinks: result.OutsideLinks,
 	}
 	if s.Inconsistent && kind == repository.Final {
 		s.Kind = repository.Scheduled

@@ -140,3 +140,17 @@ func TestQueryFindsWhatWouldStopTheRestore(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []recovery.BackupQuery{verification.BackupQuery}, answer.Repositories, "a damaged repository must not look absent")
 }
+
+// The snapshot is the only source, because a lost machine leaves no status.
+func TestQueryReportsWhatTheBackupLacks(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("old", "rows")
+	a.OutsideLinks = []string{"/srv/db/photos -> /mnt/photos"}
+	w.wait(time.Hour)
+	q := verification
+	q.Inspect = &recovery.Inspection{Data: &v1alpha1.ContractData{Paths: []string{dataPath + "/tables", "/srv/db2"}}}
+	answer, err := Answer(t.Context(), w.storage, "", q)
+	require.NoError(t, err)
+	require.Equal(t, []string{"/srv/db2"}, answer.Report.MissingPaths)
+	require.Equal(t, a.OutsideLinks, answer.Report.OutsideLinks)
+}

@@ -83,6 +83,10 @@ type BackupReport struct {
 	Skipped *v1alpha1.Backup `json:"skipped,omitempty"`
 	// Architecture is that of the backup's guest, or "".
 	Architecture string `json:"architecture,omitempty"`
+	// MissingPaths lists the declared paths that the backup lacks.
+	MissingPaths []string `json:"missingPaths,omitempty"`
+	// OutsideLinks lists symbolic links to data that the backup lacks, as "LINK -> TARGET".
+	OutsideLinks []string `json:"outsideLinks,omitempty"`
 	// SecretForbidden is true if the controller may not read Inspection.GuestSecret.
 	SecretForbidden bool `json:"secretForbidden,omitempty"`
 }
