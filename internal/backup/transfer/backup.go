@@ -39,6 +39,9 @@ type BackupOptions struct {
 	MaxSize int64
 	// MaxPause limits how long the guest's processes are stopped. If it is zero, they keep running.
 	MaxPause time.Duration
+	// MaxSpool limits the bytes that the guest copies to its own disk. It is nil if the host's free space is
+	// unknown. An agent that predates this option ignores it.
+	MaxSpool *int64
 	// Fence makes this a final backup. The guest runs its hook, sends most of the changes, fences
 	// itself and sends the rest. The guest can remain fenced after an error. A guest that is already
 	// fenced skips its hook.
@@ -95,6 +98,7 @@ func (s *Session) Backup(ctx context.Context, store Store, o BackupOptions) (Bac
 	r := &receiver{session: s, store: store, bytes: maxVersions * (limits.size + limits.metadata), blobs: maxVersions * blobs, offers: maxScans * blobs}
 	request := wire.Request{
 		Operation: wire.Backup, Paths: o.Paths, Exclude: o.Exclude, MaxSize: limits.size, MaxPause: o.MaxPause, Fence: o.Fence, Shutdown: o.Shutdown,
+		MaxSpool: o.MaxSpool,
 		Required: slices.DeleteFunc(slices.Clone(o.Required), func(p string) bool { return !slices.Contains(o.Paths, p) }),
 	}
 	var pause time.Duration

@@ -181,7 +181,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	defer p.closeWriter(ctx, w)
 	options := transfer.BackupOptions{
 		Paths: spec.Paths, Exclude: spec.Exclude, MaxSize: spec.SizeLimit(), MaxPause: spec.MaxPause(), Fence: kind == repository.Final,
-		Shutdown: p.endsServingGuest(),
+		Shutdown: p.endsServingGuest(), MaxSpool: p.spoolLimit(),
 		Progress: p.progress(ctx, v1alpha1.OperationBackup),
 	}
 	var dropped []string

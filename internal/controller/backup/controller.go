@@ -43,6 +43,8 @@ type Config struct {
 	Workspaces bool
 	// Informers are those of the process.
 	Informers *framework.Informers
+	// ReadOffers means that the process may watch ComputeOffers, which show the free space of its own hosts.
+	ReadOffers bool
 	// Directory contains the default location of each workspace. The controller does not create it. If it
 	// is empty, every contract needs S3Config or a Secret with an S3 url.
 	Directory string
@@ -105,6 +107,9 @@ func New(c Config) (*Controller, error) {
 			return places.directoryEmptied(ctx, workspace, api.informer.GetStore().List())
 		},
 	})
+	if c.ReadOffers {
+		ctrl.reconciler.Offers = offersIn(c.Informers.ComputeOffers())
+	}
 	return ctrl, nil
 }
 

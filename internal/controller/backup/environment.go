@@ -10,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -96,6 +97,8 @@ type Environment struct {
 	// Orphan returns the key of the live award that has the disk of the award with the given at-uri. It
 	// returns "" if there is none, or if a ComputeContract manages it.
 	Orphan func(ctx context.Context, workspace, award string) (string, error)
+	// Offers returns the ComputeOffers of a workspace. The caller does not change them.
+	Offers func(workspace string) []hostingv1.ComputeOffer
 	// Enqueue schedules a reconcile. Without it, a contract that waits for another one polls.
 	Enqueue func(Key)
 	// Recorder records Events. If it is nil, changes are only logged.

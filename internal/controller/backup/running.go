@@ -35,6 +35,9 @@ type run struct {
 	repository string
 	// routineSince is set while the run does a routine task.
 	routineSince time.Time
+	// spool is the number of bytes that the run has reserved at the host with this DID.
+	spool int64
+	host  string
 }
 
 func (r *running) begin(k Key, cancel context.CancelCauseFunc) {

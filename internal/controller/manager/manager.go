@@ -166,6 +166,7 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 		backups, err = backup.New(backup.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Recorder: c.Recorder, Secrets: c.Secrets, Informers: informers, Guests: &m.guests,
 			Directory: c.Backups.Dir, S3Config: c.Backups.S3Config, WorkspaceMaxBytes: c.Backups.WorkspaceMaxBytes, AllowPrivateStorage: c.Backups.AllowPrivate,
+			ReadOffers: c.Bidder,
 			ReadReport: func(ctx context.Context, cc *v1alpha1.ComputeContract, conn *client.Client) {
 				checks.ReadReport(ctx, cc, conn)
 			},

@@ -52,7 +52,7 @@ func (s *session) backUp(ctx context.Context, request wire.Request) (wire.Result
 	b := &backup{
 		reader: reader{hasher: newHasher(s), cache: newCache()}, request: request, selection: selection,
 		uploader: uploader{session: s, pending: map[wire.Ref]bool{}}, zerosEmitted: map[format.ID]bool{}, encoded: map[string]encodedTree{},
-		spool: newSpool(ctx, s), exclude: request.Exclude, excludeParents: patterns(request.Exclude).parents(),
+		spool: newSpool(ctx, s, request.MaxSpool), exclude: request.Exclude, excludeParents: patterns(request.Exclude).parents(),
 		changeTimes: changeTimes{keep: s.RecentEntries},
 	}
 	if err := s.resume(ctx); err != nil { // an earlier session may have left the services stopped

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -31,14 +32,21 @@ type spool struct {
 	copies  map[inode]*fileCopy
 	// refused has the space that each file without a copy would require.
 	refused map[inode]int64
+	// hostRoom is how many more bytes the host's disk has for copies. The guest's own disk is sparse, and does not show that.
+	hostRoom int64
+	// hostFull is true once a copy has not fit into hostRoom.
+	hostFull bool
 	// ctx ends when the spool becomes unusable, and discard ends it.
 	ctx     context.Context
 	discard context.CancelCauseFunc
 	watcher sync.WaitGroup
 }
 
-func newSpool(ctx context.Context, s *session) *spool {
-	p := &spool{session: s, copies: map[inode]*fileCopy{}, refused: map[inode]int64{}}
+func newSpool(ctx context.Context, s *session, limit *int64) *spool {
+	p := &spool{session: s, copies: map[inode]*fileCopy{}, refused: map[inode]int64{}, hostRoom: math.MaxInt64}
+	if limit != nil {
+		p.hostRoom = *limit
+	}
 	p.ctx, p.discard = context.WithCancelCause(ctx)
 	return p
 }
@@ -88,7 +96,8 @@ func (p *spool) copyOf(st *unix.Stat_t) (*fileCopy, error) {
 	key, need := inodeOf(st), min(st.Size, st.Blocks*512)
 	free, reserve := p.space()
 	if c := p.copies[key]; c != nil {
-		if free-(need-c.space) < reserve/2 {
+		growth := need - c.space
+		if free-growth < reserve/2 || !p.takeFromHost(growth) {
 			p.discard(unix.ENOSPC)
 		}
 		if c.space = need; p.ctx.Err() != nil {
@@ -96,7 +105,7 @@ func (p *spool) copyOf(st *unix.Stat_t) (*fileCopy, error) {
 		}
 		return c, nil
 	}
-	fits := free-need >= reserve
+	fits := free-need >= reserve && p.takeFromHost(need)
 	if fits && p.file == nil {
 		if err := p.create(); err != nil {
 			p.discard(err)
@@ -111,6 +120,16 @@ func (p *spool) copyOf(st *unix.Stat_t) (*fileCopy, error) {
 	return p.copies[key], nil
 }
 
+// takeFromHost counts more bytes against the host's disk, and reports whether they fit. A copy that shrinks frees nothing.
+func (p *spool) takeFromHost(bytes int64) bool {
+	if bytes > p.hostRoom {
+		p.hostFull = true
+		return false
+	}
+	p.hostRoom -= max(bytes, 0)
+	return true
+}
+
 // shortage explains why some files have no copy. It returns "" if the spool has refused none.
 func (p *spool) shortage() string {
 	if len(p.refused) == 0 {
@@ -118,6 +137,9 @@ func (p *spool) shortage() string {
 	}
 	if cause := context.Cause(p.ctx); cause != nil && !errors.Is(cause, unix.ENOSPC) {
 		return fmt.Sprintf("the busy files could not be copied before the pause: %v", cause)
+	}
+	if p.hostFull {
+		return "copying the busy files before the pause requires more free space on the host's disk"
 	}
 	free, need := p.space()
 	for _, size := range p.refused {

@@ -119,6 +119,36 @@ func TestSpoolDoesNotFit(t *testing.T) {
 	}
 }
 
+// The guest's sparse disk has room for a copy, but its host may not.
+func TestSpoolRespectsTheHostsFreeSpace(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		limit        int64
+		change       int
+		spooled      bool
+		inconsistent string
+	}{
+		"enough room":    {8 * mib, 5 * mib, true, "^$"},
+		"a small change": {0, 10, false, "^$"},
+		"a large change": {0, 5 * mib, false, "host's disk"},
+		"a file grows":   {2 * mib, 5 * mib, false, "host's disk"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, r := busy(t)
+			m.PauseMemory = 4 * mib
+			m.onPause = func() { m.writeAt("/srv/db", 0, random(tc.change)) }
+			var spooled bool
+			m.onResume = func() error { spooled = m.spools() > 0; return nil }
+			o := options("/srv")
+			o.MaxSpool = &tc.limit
+			b, err := m.tryBackup(r, o)
+			require.NoError(t, err)
+			require.Regexp(t, tc.inconsistent, b.Inconsistent)
+			require.Equal(t, tc.spooled, spooled)
+		})
+	}
+}
+
 // The disk fills up while the spool waits to be sent. The backup must free the space and still succeed.
 func TestSpoolYieldsItsSpace(t *testing.T) {
 	t.Parallel()

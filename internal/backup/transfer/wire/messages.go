@@ -35,6 +35,8 @@ type Request struct {
 	MaxSize int64 `json:"maxSize,omitempty"`
 	// MaxPause limits the pause of a backup. If it is zero, the guest does not pause.
 	MaxPause time.Duration `json:"maxPause,omitempty"`
+	// MaxSpool limits the bytes that a backup copies to the guest's disk, because the host has no more room. It is optional.
+	MaxSpool *int64 `json:"maxSpool,omitempty"`
 	// Fence makes a backup fence the guest before the last scan.
 	Fence bool `json:"fence,omitempty"`
 	// Shutdown makes the guest ask its programs to exit before that fence.

@@ -56,6 +56,8 @@ type Guest struct {
 	// PreparedWith is the Secret that Prepare has received.
 	PreparedWith map[string][]byte
 	Listening    guest.Ports
+	// MaxSpool is the option of the last backup.
+	MaxSpool *int64
 	// Before is optional. It runs before each method except Close, and its error fails the method.
 	Before func(ctx context.Context, method string) error
 
@@ -106,6 +108,7 @@ func (g *Guest) Backup(ctx context.Context, store transfer.Store, o transfer.Bac
 	if err := g.before(ctx, "Backup"); err != nil {
 		return r, err
 	}
+	g.MaxSpool = o.MaxSpool
 	files := map[string]string{}
 	for _, path := range o.Paths {
 		content, found := g.Files[path]

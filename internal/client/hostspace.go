@@ -1,0 +1,19 @@
+package client
+
+import (
+	"context"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/model/hostspace"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// HostFreeBytes returns [hostspace.Free] for a guest. The space is also unknown if the offers cannot be read.
+func (c *Client) HostFreeBytes(ctx context.Context, cc *v1alpha1.ComputeContract) (bytes int64, known bool) {
+	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return 0, false
+	}
+	return hostspace.Free(cc, offers.Items)
+}
