@@ -41,6 +41,10 @@ type Options struct {
 	Pull, Retry bool
 	// Watch is how long the new revision must work. If it is 0, nothing is rolled back.
 	Watch time.Duration
+	// StartTimeout replaces project.DefaultStartTimeout, unless it is 0.
+	StartTimeout time.Duration
+	// ResumeOnly finishes an interrupted watch or rollback, and begins no update.
+	ResumeOnly bool
 	// Unattended leaves a project alone that does not work.
 	Unattended, SkipBackup bool
 }
@@ -76,7 +80,7 @@ func (r *Rollout) Run(ctx context.Context) error {
 		Observing: r.observe, Resuming: r.resume, Staging: r.stage, BackingUp: r.backUp, Switching: r.update,
 		Starting: r.start, Reverting: r.revert, Restarting: r.watch,
 	}
-	r.facts = facts{kind: r.Kind, unattended: r.Unattended}
+	r.facts = facts{kind: r.Kind, unattended: r.Unattended, resumeOnly: r.ResumeOnly}
 	for r.State = first(r.Kind, r.Deployed.ID() == r.Wanted.ID()); steps[r.State] != nil; r.State = next(r.State, r.facts) {
 		if err := steps[r.State](ctx); err != nil {
 			return err
@@ -103,7 +107,9 @@ func (r *Rollout) observe(ctx context.Context) error {
 		return err
 	}
 	report := cmp.Or(result.Report, &projectreport.Report{}) // An earlier runner has none.
-	r.works, r.recorded, r.Backup, r.failure = result.Outcome == project.Succeeded, report.Update, report.Backup, result
+	r.works, r.failure = result.Outcome == project.Succeeded, result
+	r.recorded, r.Backup = report.Update, report.Backup
+	r.onlyRoutesFail = report.Findings.Only(projectreport.PortSilent)
 	if r.resumed { // A guest must not keep the rollout in a loop.
 		r.recorded = ""
 	}
@@ -113,14 +119,16 @@ func (r *Rollout) observe(ctx context.Context) error {
 	if r.works && r.recorded != projectreport.RollingBack && r.Kind == project.Pull && r.OtherFailure != "" {
 		r.works, r.failure.Message = false, r.OtherFailure
 	}
-	for i := 0; r.Kind != project.Pull && i < len(result.Warnings); i++ { // A pull shows the warnings of its plan.
-		r.Project.Warn(result.Warnings[i])
+	if r.Kind != project.Pull { // A pull shows the warnings of its plan.
+		for _, warning := range result.Warnings {
+			r.Project.Warn(warning)
+		}
 	}
 	return nil
 }
 
 func (r *Rollout) resume(ctx context.Context) error {
-	r.Project.Warn("an earlier run has not finished watching its update, so this run does that first")
+	r.Project.Warn("an earlier run has not finished watching its update, so this run continues the watch")
 	r.resumed = true
 	err := r.watch(ctx)
 	if _, answered := errors.AsType[*RunnerError](err); answered && r.Kind != project.Pull {
@@ -142,7 +150,8 @@ func (r *Rollout) stage(ctx context.Context) error {
 	if r.plan = result.Plan; r.plan == nil {
 		return errors.New("the guest has returned no plan")
 	}
-	if r.newImages = r.plan.ChangesImage(); len(r.plan.Skipped) > 0 {
+	r.newImages = r.plan.ChangesImage()
+	if len(r.plan.Skipped) > 0 {
 		r.Project.Warn("the newer images of " + projectreport.Names(r.plan.Skipped...) + " were rolled back, so they are skipped until their tags move again; " +
 			"to try them again, deploy with --pull --retry")
 	}
@@ -179,7 +188,9 @@ func (r *Rollout) switchTo(ctx context.Context, secret project.Secret, kind proj
 	if err := r.Project.Confirm(ctx); err != nil {
 		return err
 	}
-	result, err := r.require(ctx, project.Request{Operation: project.Expect, SecretID: secret.ID(), Kind: kind, Backup: r.Backup, Watch: r.Watch, Routes: r.Routes})
+	result, err := r.require(ctx, project.Request{
+		Operation: project.Expect, SecretID: secret.ID(), Kind: kind, Backup: r.Backup, Watch: r.Watch, StartTimeout: r.StartTimeout, Routes: r.Routes,
+	})
 	if err != nil {
 		return err
 	}

@@ -39,10 +39,12 @@ const (
 
 // facts is what the steps have found so far.
 type facts struct {
-	kind       project.Kind
-	unattended bool
+	kind                   project.Kind
+	unattended, resumeOnly bool
 	// works says whether the revision has worked at the last check, start or watch.
 	works bool
+	// onlyRoutesFail is true if the last check has found nothing that another start could repair.
+	onlyRoutesFail bool
 	// recorded is the state of the update that has deployed the present Secret.
 	recorded  projectreport.UpdateState
 	newImages bool
@@ -75,9 +77,9 @@ func next(done State, f facts) State {
 	case Switching:
 		return Starting
 	case Resuming:
-		return either(f.works, Observing, either(f.canRevert, Reverting, Failed))
+		return afterWatching(f, either(f.resumeOnly, Updated, Observing))
 	case Starting:
-		return either(f.works, Updated, either(f.canRevert, Reverting, Failed))
+		return afterWatching(f, Updated)
 	case Reverting:
 		return Restarting
 	case Restarting:
@@ -86,15 +88,27 @@ func next(done State, f facts) State {
 	return done
 }
 
+func afterWatching(f facts, success State) State {
+	switch {
+	case f.works:
+		return success
+	case f.canRevert:
+		return Reverting
+	}
+	return Failed
+}
+
 func afterObserving(f facts) State {
 	switch {
 	case f.recorded == projectreport.Watching:
 		return Resuming
 	case f.recorded == projectreport.RollingBack:
 		return Restarting
+	case f.resumeOnly:
+		return Unchanged
 	case f.unattended && !f.healthy():
 		return Unhealthy
-	case f.works && f.kind != project.Pull:
+	case (f.works || f.onlyRoutesFail) && f.kind != project.Pull:
 		return either(f.healthy(), Unchanged, Unhealthy)
 	}
 	return Staging

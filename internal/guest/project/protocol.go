@@ -79,6 +79,14 @@ type Route struct {
 	Port int    `json:"port"`
 }
 
+// These durations apply unless the user types one, which replaces both.
+const (
+	// DefaultWatch is how long an update must work.
+	DefaultWatch = 2 * time.Minute
+	// DefaultStartTimeout is how long a container that keeps running may take to pass its health check and its routes.
+	DefaultStartTimeout = 15 * time.Minute
+)
+
 // MaxDataSize limits the Size of a request.
 const MaxDataSize = 1 << 20
 
@@ -98,6 +106,8 @@ type Request struct {
 	// Watch is how long the revision must work after its migrations, or 0.
 	Watch  time.Duration `json:"watch,omitempty"`
 	Routes []Route       `json:"routes,omitempty"`
+	// StartTimeout replaces DefaultStartTimeout in a watched update, unless it is 0.
+	StartTimeout time.Duration `json:"startTimeout,omitempty"`
 
 	Images  []string `json:"images,omitempty"`
 	Context string   `json:"context,omitempty"`

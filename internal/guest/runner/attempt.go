@@ -68,6 +68,7 @@ type attempt struct {
 	LogsShownAt map[string]time.Time
 
 	Outcome project.Outcome
+	EndedAt time.Time
 	// Message explains the last failure for this Secret, and stays during a retry.
 	Message    string
 	RetryDelay time.Duration

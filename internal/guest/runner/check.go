@@ -73,14 +73,9 @@ func (r *Runner) examine(ctx context.Context, revision string, report *projectre
 			return nil, failCheck(projectreport.FilesMissing, "the mount "+path.Join(project.Root, u.path)+" is missing")
 		}
 	}
-	if problems := w.problems(); len(problems) > 0 {
+	v := decide(w, a)
+	if problems := slices.Concat(v.problems, v.stopped); len(problems) > 0 {
 		return nil, &checkError{join(problems), reported(problems)}
-	}
-	if u.State.Broken() && len(r.silentPorts(ctx, u.Answers)) == 0 {
-		if u = u.passed(); !r.fenced() {
-			_ = r.writeJSON(w.file(updateFile), u) // The next check tries again.
-		}
-		report.Update, report.Failure = u.State, u.Failure
 	}
 	return slices.Concat(a.Warnings, w.endless(), r.registryWarnings(w.revision)), nil
 }

@@ -1,14 +1,14 @@
 package runner
 
 import (
-	"slices"
 	"strconv"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
-// crashesFile lasts until the guest restarts. Docker keeps only the number of restarts, without their times and exit codes.
+// crashesFile lasts until the next deploy or boot. Docker keeps only the number of restarts, without their times and exit codes.
 const crashesFile = "crashes.json"
 
 // stableAfter is how long a container must run so that its crash is no part of a loop.
@@ -39,7 +39,7 @@ func (w *world) noteCrashes(a *attempt, events []docker.Event) {
 			case e.Action == docker.EventStop: // The stop has caused the exit before it.
 				last = crash{}
 			case code != 0:
-				early := w.migrates() || at.Sub(w.startedAt(a)) < patience
+				early := w.runsMigration() || at.Sub(w.startedAt(a, w.containers[i].Service())) < patience
 				last = crash{At: at, ExitCode: code, Lifetime: at.Sub(latest(last.At, a.ProgressAt)), Repeated: !last.At.IsZero(), Early: early}
 			}
 		}
@@ -61,16 +61,39 @@ func (w *world) loops(c *docker.Container) bool {
 	return w.mayCrashAgain(c) && w.crashes[c.ID].Repeated && !w.crashes[c.ID].Early
 }
 
-// startedAt returns when an attempt has last started a container, or when a migration has ended after that.
-func (w *world) startedAt(a *attempt) time.Time { return latest(a.ProgressAt, w.migratedAt()) }
-
-// quietFor returns the time since the last start, migration or crash.
-func (w *world) quietFor(a *attempt) time.Duration {
-	since := w.startedAt(a)
-	for _, last := range w.crashes {
-		since = latest(since, last.At)
+// crashingServices returns the services that have exited with an error, or that may do so again.
+func (w *world) crashingServices() (names []string) {
+	for i := range w.containers {
+		c := &w.containers[i]
+		if !c.OneOff() && (c.State.ExitCode != 0 || w.mayCrashAgain(c)) {
+			names = append(names, c.Service())
+		}
 	}
-	return w.now.Sub(since)
+	return names
 }
 
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+// isFallenBystander reports whether a container without a restart policy is down after its first crash, although the
+// watched update has not changed its service. The runner starts it again, as a rollback would.
+func (w *world) isFallenBystander(c *docker.Container) bool {
+	last, crashed := w.crashes[c.ID]
+	s := w.service(c.Service())
+	if !crashed || last.Repeated || !c.Idle() || c.OneOff() || s == nil || s.migration {
+		return false
+	}
+	return w.update.State == projectreport.Watching && !w.update.tests(s.name)
+}
+
+// stuckContainers returns the containers that keep crashing, or that are down after a crash. A file in such a container
+// can be the cause, such as a PID file after a power cut.
+func (w *world) stuckContainers() (ids []string) {
+	for _, s := range w.services {
+		for _, c := range containersOf(s, w.containers) {
+			last, crashed := w.crashes[c.ID]
+			isDown := c.State.Status == docker.Exited || c.State.Status == docker.Restarting
+			if crashed && !s.migration && (isDown && c.State.ExitCode != 0 || last.Repeated && w.mayCrashAgain(&c)) {
+				ids = append(ids, c.ID)
+			}
+		}
+	}
+	return ids
+}

@@ -97,6 +97,22 @@ func changes(old, v *revision, f facts) (list []project.Change) {
 	return list
 }
 
+// unchangedServices returns the services whose image, settings and uploads are the same in two revisions.
+func unchangedServices(old, v *revision) (names []string) {
+	f := facts{uploads: map[string]uploadState{}}
+	for _, u := range v.uploads {
+		if !slices.Contains(old.uploads, u) {
+			f.uploads[u.key] = uploadOutdated
+		}
+	}
+	for _, s := range v.services {
+		if before := old.service(s.name); before != nil && compare(old, v, before, s, f).Action == "" {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
 // compare returns a change without an action if a service stays as it is.
 func compare(old, v *revision, before, s *service, f facts) project.Change {
 	c := project.Change{Service: s.name}

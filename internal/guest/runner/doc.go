@@ -8,8 +8,8 @@
 //
 // Only a deploy builds, because only the plugin has the sources. It does so before it stages, and the images become data.
 //
-// The decisions are functions without I/O: [nextAttempt], [planSwitch], [planStart], [judgeUpdate] and [describe]. Every phase
-// can be repeated, so a runner that has crashed continues with the phase in its status.
+// The decisions are functions without I/O: [nextAttempt], [planSwitch], [planStart], [decide] and [describe]. Only [decide]
+// says whether a revision works. Every phase can be repeated, so a runner that has crashed continues with the phase in its status.
 //
 // The state below project.Root is part of the backups. The script that ran projects before this package also
 // understands it, because a new guest runs that script if the Secret still has it:

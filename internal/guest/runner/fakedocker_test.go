@@ -210,7 +210,8 @@ func (d *fakeDocker) Compose(_ context.Context, output io.Writer, args ...string
 				if slices.ContainsFunc(d.containers, func(c *fakeContainer) bool { return c.Name == wanted && wanted != "/" && c.Service() != name }) {
 					return errors.New("the container name is already in use")
 				}
-				if d.converge(v, v.service(name), l.Services[name], v.dependents(recreated)[name] != "") {
+				forced := slices.Contains(args, "--force-recreate") && slices.Contains(args, name)
+				if d.converge(v, v.service(name), l.Services[name], forced || v.dependents(recreated)[name] != "") {
 					recreated = append(recreated, name)
 				}
 			}
@@ -252,7 +253,7 @@ func (d *fakeDocker) converge(v *revision, s *service, locked lockedService, for
 		d.containers, replaced = slices.Delete(d.containers, i, i+1), true
 	}
 	d.serial++
-	c := &fakeContainer{service: s, revision: v.id, hash: hash, program: d.g.programs[s.name+" "+v.pins[s.image]]}
+	c := &fakeContainer{service: s, revision: v.id, hash: hash, program: d.g.programs[s.name+" "+d.g.firstPin(v.pins[s.image])]}
 	c.ID, c.State.Status, c.HostConfig.RestartPolicy.Name = fmt.Sprint(d.serial), docker.Created, s.Restart
 	c.Config.Image, c.Config.Labels = locked.Image, map[string]string{docker.LabelProject: v.name, docker.LabelService: s.name}
 	c.Name, c.NetworkSettings.Networks = "/"+s.ContainerName, map[string]struct{}{"default": {}}
@@ -290,7 +291,11 @@ func (d *fakeDocker) Pull(ctx context.Context, name, _ string, auth docker.Auth)
 			return err
 		}
 		repository, _, _ := strings.Cut(strings.Replace(name, "@", ":", 1), ":")
-		image := docker.Image{ID: "id-" + digest, RepoDigests: []string{repository + "@" + digest}}
+		image, present := d.images[d.g.idOf(digest)]
+		if !present {
+			d.g.downloads++
+		}
+		image.ID, image.RepoDigests = d.g.idOf(digest), append(image.RepoDigests, repository+"@"+digest)
 		if !strings.Contains(name, "@") {
 			for id, other := range d.images {
 				if slices.Contains(other.RepoTags, name) {

@@ -18,7 +18,7 @@ const (
 	works severity = iota
 	// starting ends without help.
 	starting
-	// failing may end without help, as when a service restarts until its database answers.
+	// failing may end without help before its deadline, as when a service restarts until its database answers.
 	failing
 	failed
 )
@@ -55,10 +55,11 @@ type world struct {
 	containers []docker.Container
 	migrations migrations
 	// stopped lists the services that the user has stopped.
-	stopped []string
-	crashes crashes
-	update  update
-	now     time.Time
+	stopped  []string
+	crashes  crashes
+	timeline timeline
+	update   update
+	now      time.Time
 }
 
 // judge returns the worst finding about a service.
@@ -92,7 +93,13 @@ func (w *world) judge(s *service) (worst finding) {
 func (w *world) judgeContainer(s *service, c *docker.Container) (severity, projectreport.Cause) {
 	const manyRestarts = 5
 	restarted := c.RestartCount > 0 && w.now.Sub(c.State.StartedAt) < crashMemory
+	crashedInWatch := w.update.tests(s.name) && w.mayCrashAgain(c)
+	keepsRestarting := restarted && c.RestartCount >= manyRestarts
 	switch status, health := c.State.Status, c.State.Health.Status; {
+	case crashedInWatch && !w.crashes[c.ID].Early && !keepsRestarting:
+		return failed, projectreport.Crashed
+	case w.isFallenBystander(c):
+		return failing, projectreport.Exited
 	case status == docker.Exited && c.State.ExitCode != 0:
 		return failed, projectreport.Exited
 	case status == docker.Exited && !s.oneShot:
@@ -105,12 +112,14 @@ func (w *world) judgeContainer(s *service, c *docker.Container) (severity, proje
 		return failing, projectreport.NotStarted
 	case status != docker.Running:
 		return failing, projectreport.NotRunning
-	case health == docker.Unhealthy:
-		return failing, projectreport.Unhealthy
-	case restarted && c.RestartCount >= manyRestarts:
+	case keepsRestarting:
 		return failing, projectreport.Restarting
 	case w.loops(c):
 		return failing, projectreport.CrashLoop
+	case health == docker.Unhealthy:
+		return failing, projectreport.Unhealthy
+	case restarted && crashedInWatch:
+		return starting, projectreport.Crashed
 	case health == docker.Starting:
 		return starting, projectreport.NotHealthyYet
 	case restarted:
@@ -131,16 +140,6 @@ func detached(v *revision, all []docker.Container) (list []docker.Container) {
 			if joins && !s.migration && !c.Idle() && slices.ContainsFunc(all, newer) {
 				list = append(list, c)
 			}
-		}
-	}
-	return list
-}
-
-// problems returns the findings about the services that do not work.
-func (w *world) problems() (list []finding) {
-	for _, s := range w.services {
-		if f := w.judge(s); f.severity != works {
-			list = append(list, f)
 		}
 	}
 	return list

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"os"
 	"slices"
@@ -40,22 +41,45 @@ func (r *Runner) markGood(w *world) error {
 
 // rate records how the active revision does after its start. A service that crashes slowly passes its deploy, so the last two
 // revisions that have started well can both be useless for a rollback.
-func (r *Runner) rate(w *world, a *attempt) error {
+func (r *Runner) rate(ctx context.Context, w *world, a *attempt) error {
+	if w.id == "" || w.id != a.Revision || a.Phase != phaseDone {
+		return nil
+	}
+	v := decide(w, a)
+	working := v.state == revisionWorking && !w.migrates()
+	if working && w.id == a.Secret.Revision && w.update.isPassedBy(v) {
+		if err := r.passUpdate(ctx, w); err != nil {
+			return err
+		}
+	}
 	switch {
-	case w.id == "" || w.id != a.Revision || w.id == r.revisionOf(stable) || a.Phase != phaseDone:
+	case w.id == r.revisionOf(stable):
 		return nil
 	case slices.ContainsFunc(w.containers, func(c docker.Container) bool { return w.mayCrashAgain(&c) }):
 		return r.writeJSON(w.file(flawedFile), true)
-	case len(w.problems()) > 0 || w.migrates():
+	case !working || len(v.stopped) > 0 || w.update.isOpen():
 		return nil
 	}
-	if err := r.remove(w.file(flawedFile)); err != nil || w.quietFor(a) < stableAfter+w.update.Watch {
+	if err := r.remove(w.file(flawedFile)); err != nil || v.worksFor < stableAfter {
 		return err
 	}
 	if err := r.markGood(w); err != nil {
 		return err
 	}
 	return r.link(r.state(stable), w.id)
+}
+
+// passUpdate ends a watch or a rollback. That requires no plugin, because the Secret stays as it is.
+func (r *Runner) passUpdate(ctx context.Context, w *world) error {
+	if err := errors.Join(r.remove(r.local(reserveFile)), r.markGood(w)); err != nil {
+		return err
+	}
+	w.update = w.update.passed()
+	if err := r.writeJSON(w.file(updateFile), w.update); err != nil {
+		return err
+	}
+	_ = r.cleanUp(ctx) // The service repeats it each day.
+	return nil
 }
 
 // rollbackTarget returns the newest other revision that has worked, or "". It prefers one that was not crashing.

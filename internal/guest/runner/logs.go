@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 var colors = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]")
@@ -40,6 +42,30 @@ func (r *Runner) showLogs(ctx context.Context, w *world, a *attempt, problems []
 		}
 		lines := colors.ReplaceAllString(output.String(), "")
 		fmt.Fprint(log, lines[max(len(lines)-maxBytes, 0):])
+	}
+}
+
+// showWait says once for which problems a start waits, and adds the last lines of a service that restarts or is unhealthy.
+func (r *Runner) showWait(ctx context.Context, w *world, a *attempt, problems []finding, log io.Writer) {
+	show := func(line string) {
+		if !slices.Contains(a.Shown, line) {
+			a.Shown = append(a.Shown, line)
+			fmt.Fprintln(log, line)
+		}
+	}
+	explained := []projectreport.Cause{projectreport.Restarting, projectreport.Restarted, projectreport.Crashed, projectreport.Unhealthy}
+	for _, problem := range problems {
+		if problem.Cause == projectreport.PortSilent && w.now.Sub(a.ProgressAt) < watchTime {
+			continue // No service listens at once.
+		}
+		show("Waiting: " + problem.String())
+		if slices.Contains(explained, problem.Cause) && a.LogsShownAt[problem.Service].IsZero() {
+			r.showLogs(ctx, w, a, []finding{problem}, log)
+		}
+		runs := problem.Cause == projectreport.Unhealthy || problem.Cause == projectreport.PortSilent
+		if _, passed := w.timeline.lastPass(); runs && !passed && w.update.startTimeout() > patience {
+			show(fmt.Sprintf("A service that keeps running may be migrating its data, so it has %s to start", w.update.startTimeout()))
+		}
 	}
 }
 

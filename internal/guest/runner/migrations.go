@@ -118,8 +118,13 @@ func containersOf(s *service, all []docker.Container) []docker.Container {
 	return slices.DeleteFunc(slices.Clone(all), func(c docker.Container) bool { return c.OneOff() || c.Service() != s.name })
 }
 
-// migrates reports whether a migration runs. One that seems endless counts if it has ended in the revision before.
+// migrates reports whether a migration runs as a service of its own, or in the entry point of another one.
 func (w *world) migrates() bool {
+	return w.runsMigration() || slices.ContainsFunc(w.services, w.migratesInEntryPoint)
+}
+
+// runsMigration reports whether a migration runs. One that seems endless counts if it has ended in the revision before.
+func (w *world) runsMigration() bool {
 	for name, m := range w.migrations {
 		if m.State == migrationStarted || w.runs(name) && w.update.Earlier[name].State == migrationSucceeded {
 			return true
@@ -130,7 +135,7 @@ func (w *world) migrates() bool {
 
 // mayMigrate is like migrates, but gives the benefit of the doubt to every service that was not a worker before.
 func (w *world) mayMigrate() bool {
-	return slices.ContainsFunc(w.services, func(s *service) bool {
+	return w.migrates() || slices.ContainsFunc(w.services, func(s *service) bool {
 		return s.migration && w.runs(s.name) && w.update.Earlier[s.name].State != migrationEndless
 	})
 }

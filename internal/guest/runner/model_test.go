@@ -3,6 +3,7 @@ package runner
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -10,9 +11,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -44,6 +47,10 @@ type guestModel struct {
 	tags         map[string]string
 	dropped      map[string]bool
 	registryDown bool
+	// sameAs has, for an index in which only another platform has changed, the first digest of this platform's image.
+	sameAs map[string]string
+	// downloads counts the pulls of images that the guest lacked.
+	downloads int
 	// programs has the command that a service runs with some image, by "SERVICE PIN".
 	programs map[string]string
 	// crashAfter is the number of steps before the runner crashes, or 0.
@@ -62,6 +69,7 @@ type guestModel struct {
 
 func newGuest(t *testing.T) *guestModel {
 	g := &guestModel{t: t, now: time.Unix(1e9, 0), dropped: map[string]bool{}, runs: map[string]int{}, tags: map[string]string{}, programs: map[string]string{}}
+	g.sameAs = map[string]string{}
 	for _, tag := range []string{"app:1", "app:2", "app:3", "app:4", "db:1"} {
 		g.push(tag)
 	}
@@ -111,7 +119,22 @@ func (g *guestModel) push(tag string) {
 	g.tags[tag] = "sha256:" + project.Digest([]byte(tag+g.tags[tag]))
 }
 
-func (g *guestModel) resolve(_ context.Context, name string, _ docker.Auth) (string, error) {
+// pushOtherPlatform moves a tag to an index that has the same image for the guest's platform.
+func (g *guestModel) pushOtherPlatform(tag string) {
+	before := g.tags[tag]
+	g.push(tag)
+	g.sameAs[g.tags[tag]] = cmp.Or(g.sameAs[before], before)
+}
+
+// firstPin returns the pin under which the image of a pin was first published.
+func (g *guestModel) firstPin(pin string) string {
+	repository, digest, _ := strings.Cut(pin, "@")
+	return repository + "@" + cmp.Or(g.sameAs[digest], digest)
+}
+
+func (g *guestModel) idOf(digest string) string { return "id-" + cmp.Or(g.sameAs[digest], digest) }
+
+func (g *guestModel) resolve(_ context.Context, name string, auth docker.Auth) (string, error) {
 	_, digest, pinned := strings.Cut(name, "@")
 	if !pinned {
 		digest = g.tags[name]
@@ -119,7 +142,7 @@ func (g *guestModel) resolve(_ context.Context, name string, _ docker.Auth) (str
 	switch {
 	case g.registryDown:
 		return "", errors.New("connection refused")
-	case digest == "" || g.dropped[digest]:
+	case digest == "" || g.dropped[digest] || auth.Password == "expired":
 		return "", errVanished
 	}
 	return digest, nil
@@ -157,7 +180,7 @@ func (g *guestModel) container(service string) *fakeContainer {
 }
 
 // tick lets a second pass, and reconciles. The command "exit CODE SECONDS" ends by itself, and a health check passes
-// after two seconds unless the command is "sick".
+// after two seconds unless the command is "sick". The command "migrate SECONDS" neither passes it nor listens for that long.
 func (g *guestModel) tick() {
 	g.now = g.now.Add(time.Second)
 	for _, c := range g.d.containers {
@@ -170,8 +193,9 @@ func (g *guestModel) tick() {
 				g.d.run(c)
 			}
 		}
-		if c.State.Health.Status == docker.Starting && age >= 2*time.Second {
-			if c.State.Health.Status = docker.Healthy; c.command() == "sick" {
+		if c.State.Health.Status != "" && age >= 2*time.Second {
+			c.State.Health.Status = docker.Healthy
+			if c.command() == "sick" || g.isMigrating(c) {
 				c.State.Health.Status = docker.Unhealthy
 			}
 		}
@@ -184,6 +208,12 @@ func (g *guestModel) tick() {
 	g.crashed = false
 }
 
+func (g *guestModel) isMigrating(c *fakeContainer) bool {
+	var seconds int
+	_, err := fmt.Sscanf(c.command(), "migrate %d", &seconds)
+	return err == nil && g.now.Sub(c.State.StartedAt) < time.Duration(seconds)*time.Second
+}
+
 func (g *guestModel) pass(seconds int) {
 	for range seconds {
 		g.tick()
@@ -193,7 +223,7 @@ func (g *guestModel) pass(seconds int) {
 // settle reconciles until an attempt has ended.
 func (g *guestModel) settle() *attempt {
 	g.t.Helper()
-	for range 300 {
+	for range 1200 {
 		g.tick()
 		secret, _ := g.readSecret()
 		a, err := g.status()
@@ -254,15 +284,14 @@ func (g *guestModel) check() ([]string, error) {
 	return warnings, err
 }
 
-// visit sends a request to the service web, which returns errors if its command is "500".
-func (g *guestModel) visit(context.Context, project.Route) answer {
-	switch c := g.container("web"); {
-	case c.Idle():
-		return closes
-	case c.command() == "500":
-		return listens
+// visit sends a request to the service web. If its command is a status, optionally followed by a host, it answers with that.
+func (g *guestModel) visit(_ context.Context, route project.Route) routeAnswer {
+	i := slices.IndexFunc(g.d.containers, func(c *fakeContainer) bool { return c.Service() == "web" && !c.Idle() && !g.isMigrating(c) })
+	if i < 0 {
+		return routeAnswer{Route: route, Answer: closes}
 	}
-	return serves
+	status, _ := strconv.Atoi(strings.TrimSuffix(g.d.containers[i].command(), " "+route.Host))
+	return answerWith(route, cmp.Or(status, http.StatusOK))
 }
 
 // restartDocker stops the daemon for a while. It then starts what its policies say, in no order.
@@ -302,6 +331,26 @@ func (g *guestModel) move() {
 	_ = g.ProtectImages(g.t.Context()) // The error is only a warning.
 	g.stopUnit()
 	g.replaceGuest()
+}
+
+// backUp returns a directory with a copy of the data.
+func (g *guestModel) backUp() string {
+	backup := memoryDir(g.t)
+	require.NoError(g.t, os.CopyFS(filepath.Join(backup, "srv"), os.DirFS(g.path("/srv"))))
+	return backup
+}
+
+// restoreAlone starts a new guest with a backup, as if no newer one could be read.
+func (g *guestModel) restoreAlone(backup string) {
+	g.move()
+	require.NoError(g.t, os.RemoveAll(g.path("/srv")))
+	require.NoError(g.t, os.CopyFS(g.root, os.DirFS(backup)))
+	clear(g.runs)
+}
+
+// restore also gives the guest the record of the final backup, as the controller does.
+func (g *guestModel) restore(backup string) {
+	g.restoreAlone(backup) //RECORD
 }
 
 func (g *guestModel) stopByHand(service string) {

@@ -11,12 +11,7 @@ import (
 )
 
 const (
-	// patience is how long after the last start a service may be failing.
-	patience = time.Minute
-	// briefPatience applies instead if a rollback is ready, and the service has nothing to wait for. It leaves time for
-	// that rollback while the gateway holds the visitors' requests.
-	briefPatience = 10 * time.Second
-	// watchTime is how long a container without a health check must run before it counts as working.
+	// watchTime is how long a container without a health check must run before its start has succeeded.
 	watchTime = 5 * time.Second
 	// stopEventDelay is how long after a container's exit Docker can still report that someone has stopped it.
 	stopEventDelay = 2 * time.Second
@@ -33,57 +28,58 @@ type startPlan struct {
 	recheckAfter time.Duration
 }
 
-// planStart decides which containers to start, and whether the attempt has ended.
+// planStart decides which containers to start, and whether the verdict ends the attempt.
 func planStart(w *world, a *attempt) (p startPlan) {
 	p.recheckAfter = time.Second
-	mayBeStopped := func(c docker.Container) bool {
-		return c.State.FinishedAt.After(a.CreatedAt) && w.now.Sub(c.State.FinishedAt).Abs() < stopEventDelay
-	}
-	var waiting, watched bool
-	worst := works
+	waiting := false
 	for _, s := range w.services {
 		switch due := w.due(s, a); {
-		case slices.ContainsFunc(due, mayBeStopped):
+		case slices.ContainsFunc(due, func(c docker.Container) bool { return w.mayBeStopped(&c, a) }):
 			return startPlan{recheckAfter: time.Second}
 		case len(due) > 0 && w.dependenciesReady(s, a):
 			p.start = append(p.start, due...)
 		case len(due) > 0:
 			waiting = true
-		default:
-			if f := w.judge(s); f.severity != works && (w.update.startsAll(a) || !slices.Contains(w.stopped, s.name)) {
-				p.problems, worst = append(p.problems, f), max(worst, f.severity)
-			}
 		}
-		for _, c := range containersOf(s, w.containers) {
-			left := watchTime - w.now.Sub(c.State.StartedAt)
-			if c.State.Status == docker.Running && c.State.Health.Status == "" && left > 0 && left <= watchTime {
-				watched, p.recheckAfter = true, min(p.recheckAfter, left)
-			}
-		}
+	}
+	v := decide(w, a)
+	p.problems = slices.DeleteFunc(v.problems, func(f finding) bool { return f.Cause == projectreport.NotStarted && f.severity == starting })
+	if w.update.startsAll(a) && len(v.stopped) > 0 {
+		v.state = revisionFailed
+		p.problems = append(p.problems, v.stopped...)
 	}
 	// One failure must not keep the services down that only wait for a healthy dependency.
 	stillStarting := waiting && slices.ContainsFunc(p.problems, func(f finding) bool { return f.severity == starting })
-	switch {
+	switch left := w.watchTimeLeft(); {
 	case len(p.start) > 0 || stillStarting:
-	case worst == failed || worst == failing && w.now.Sub(w.startedAt(a)) >= w.patience(a):
+	case v.state == revisionFailed:
 		p.outcome = project.Failed
-	case worst == works && waiting:
+	case waiting && len(p.problems) == 0:
 		p.outcome, p.problems = project.Failed, w.withoutHealthCheck()
-	case worst == works && !watched:
+	case left > 0:
+		p.recheckAfter = min(p.recheckAfter, left)
+	case v.state == revisionWorking:
 		p.outcome = project.Succeeded
 	}
 	return p
 }
 
-// patience returns how long a service may be failing. It may restart until any other service answers that has just started.
-func (w *world) patience(a *attempt) time.Duration {
-	const severalRestarts = 3
-	restarts := func(c docker.Container) bool { return c.RestartCount >= severalRestarts && w.mayCrashAgain(&c) }
-	awaited := func(c docker.Container) bool { return !c.Idle() && slices.Contains(a.Started, c.ID) && !restarts(c) }
-	if w.update.State == projectreport.Watching && a.requested() && slices.ContainsFunc(w.containers, restarts) && !slices.ContainsFunc(w.containers, awaited) {
-		return briefPatience
+// mayBeStopped reports whether Docker can still report that the user has stopped a container.
+func (w *world) mayBeStopped(c *docker.Container, a *attempt) bool {
+	return c.State.FinishedAt.After(a.CreatedAt) && w.now.Sub(c.State.FinishedAt).Abs() < stopEventDelay
+}
+
+// watchTimeLeft returns the time until every container without a health check has run for watchTime.
+func (w *world) watchTimeLeft() (longest time.Duration) {
+	for _, s := range w.services {
+		for _, c := range containersOf(s, w.containers) {
+			left := watchTime - w.now.Sub(c.State.StartedAt)
+			if c.State.Status == docker.Running && c.State.Health.Status == "" && left <= watchTime {
+				longest = max(longest, left)
+			}
+		}
 	}
-	return patience
+	return longest
 }
 
 // due returns the containers of a service that the attempt still has to start.

@@ -83,10 +83,13 @@ func (p *pluginModel) roll(wanted project.Secret, o rollout.Options) (rollout.St
 	require.NoError(p.t, err)
 	p.output.Reset()
 	p.session = &session{Runner: p.Runner}
-	p.rollout = &rollout.Rollout{Options: o, Project: p, Deployed: deployed, Wanted: wanted, Routes: []project.Route{{Port: 80}}}
-	limit := p.now.Add(time.Hour)
+	p.rollout = &rollout.Rollout{Options: o, Project: p, Deployed: deployed, Wanted: wanted, Routes: []project.Route{{Host: "www", Port: 80}, {Host: "shop", Port: 80}}}
+	began := p.now
 	p.sleep = func(context.Context, time.Duration) error {
-		require.True(p.t, p.now.Before(limit), "the rollout does not end:\n%s", &p.output)
+		require.Less(p.t, p.now.Sub(began), time.Hour, "the rollout does not end:\n%s", &p.output)
+		if p.now.Sub(began) > 6*time.Minute { // Only the start timeout takes that long.
+			p.now = p.now.Add(9 * time.Second)
+		}
 		p.tick()
 		return p.live()
 	}

@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
-	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 const probeTimeout = 3 * time.Second
@@ -28,53 +26,65 @@ const (
 type routeAnswer struct {
 	project.Route
 	Answer answer `json:"answer"`
+	// Status is 0 without a response, and in the records of 1ca4344c.
+	Status int `json:"status,omitempty"`
+}
+
+// isWorseThan counts a page that has vanished like an error, because a proxy without routes answers so.
+func (a routeAnswer) isWorseThan(before routeAnswer) bool {
+	hadPage := before.Status != 0 && before.Status < http.StatusBadRequest
+	lacksPage := a.Status == http.StatusForbidden || a.Status == http.StatusNotFound
+	return a.Answer < before.Answer || hadPage && lacksPage
+}
+
+func answerWith(route project.Route, status int) routeAnswer {
+	if status >= http.StatusInternalServerError {
+		return routeAnswer{route, listens, status}
+	}
+	return routeAnswer{route, serves, status}
 }
 
 // probeRoute sends a request as the gateway would, without following a redirect.
-func probeRoute(ctx context.Context, route project.Route) answer {
+func probeRoute(ctx context.Context, route project.Route) routeAnswer {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://localhost:%d/", route.Port), http.NoBody)
 	if err != nil {
-		return closes
+		return routeAnswer{Route: route, Answer: closes}
 	}
 	request.Host, request.Header = route.Host, http.Header{"User-Agent": {"infra-check"}, "X-Forwarded-Proto": {"https"}}
 	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil && ctx.Err() != nil {
-		return listens
+		return routeAnswer{Route: route, Answer: listens}
 	} else if err != nil {
-		return closes
+		return routeAnswer{Route: route, Answer: closes}
 	}
 	defer response.Body.Close() //nolint:errcheck // the body is not read
-	if response.StatusCode >= http.StatusInternalServerError {
-		return listens
-	}
-	return serves
+	return answerWith(route, response.StatusCode)
 }
 
-// probeAll probes the first route of each port.
-func (r *Runner) probeAll(ctx context.Context, routes []project.Route) (answers []routeAnswer) {
-	for _, route := range routes {
-		if !slices.ContainsFunc(answers, func(a routeAnswer) bool { return a.Port == route.Port }) {
-			answers = append(answers, routeAnswer{route, r.probe(ctx, route)})
-		}
+// probeAll probes routes together, so that all of them take no longer than one.
+func (r *Runner) probeAll(ctx context.Context, routes []project.Route) []routeAnswer {
+	answers := make([]routeAnswer, len(routes))
+	var probes sync.WaitGroup
+	for i, route := range routes {
+		probes.Go(func() { answers[i] = r.probe(ctx, route) })
 	}
+	probes.Wait()
 	return answers
 }
 
-// silentPorts returns a finding for each port that answers worse than before. The probes run together, so that they
-// fit into the timeout of a check.
-func (r *Runner) silentPorts(ctx context.Context, before []routeAnswer) (list []finding) {
-	answers := make([]answer, len(before))
-	var probes sync.WaitGroup
-	for i, was := range before {
-		probes.Go(func() { answers[i] = r.probe(ctx, was.Route) })
+// probeUpdate probes the routes of the active revision's open update, unless it has just done so.
+func (r *Runner) probeUpdate(ctx context.Context) []routeAnswer {
+	if r.now().Sub(r.probedAt).Abs() < watchInterval {
+		return nil
 	}
-	probes.Wait()
-	for i, was := range before {
-		if answers[i] < was.Answer {
-			list = append(list, found("", failing, projectreport.PortSilent, was.Port))
-		}
+	u := r.updateOf(active)
+	var routes []project.Route
+	for _, before := range u.expectedAnswers() {
+		routes = append(routes, before.Route)
 	}
-	return list
+	answers := r.probeAll(ctx, routes)
+	r.probedAt = r.now()
+	return answers
 }

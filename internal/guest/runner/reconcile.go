@@ -13,7 +13,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
-	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 // These are the delays before the runner looks again for a Secret that has not arrived, and for a stopped Docker.
@@ -37,14 +36,11 @@ func (r *Runner) reconcile(ctx context.Context, exits []docker.Event) (time.Dura
 		return dockerInterval, r.saveStatus(a)
 	}
 	if session == a.Session && (a.Phase == phaseStarting || a.Phase == phaseDone) {
-		w, err := r.record(ctx, a, exits, false)
+		w, err := r.follow(ctx, a, exits)
 		if err != nil {
 			return 0, err
 		}
-		if a.Outcome == project.Succeeded && len(detached(w.revision, w.containers)) > 0 { // The retry restarts them.
-			r.conclude(a, project.Failed, join(w.problems()))
-		}
-		_ = r.rate(w, a) // A full disk must not keep a project down.
+		r.repair(ctx, w, a)
 		if id := secret.ID().Revision; id != w.id && w.mayMigrate() && r.updateOf(id).Kind == project.Revert {
 			return dockerInterval, nil // A retry has started the migration since the watch has ended.
 		}
@@ -61,6 +57,21 @@ func (r *Runner) reconcile(ctx context.Context, exits []docker.Event) (time.Dura
 		}
 	}
 	return r.advance(ctx, a, secret)
+}
+
+// repair restarts the containers that Docker leaves down, or schedules the retry that does.
+func (r *Runner) repair(ctx context.Context, w *world, a *attempt) {
+	if a.Outcome == project.Succeeded && len(detached(w.revision, w.containers)) > 0 {
+		r.conclude(a, project.Failed, join(decide(w, a).problems))
+	}
+	if a.Outcome == project.Failed && w.hasMigratedSince(a.EndedAt) {
+		a.RetryAt = w.now
+	}
+	for i := range w.containers {
+		if c := &w.containers[i]; w.isFallenBystander(c) && !w.mayBeStopped(c, a) {
+			_ = r.docker.Start(ctx, c.ID) // The verdict reports a container that stays down.
+		}
+	}
 }
 
 // begin updates the records for a new attempt, and then stores it.
@@ -116,6 +127,9 @@ func (r *Runner) advance(ctx context.Context, a *attempt, secret project.Secret)
 	if wait = r.maintain(ctx); a.Revision != r.revisionOf(stable) {
 		wait = min(wait, stableAfter)
 	}
+	if u := r.updateOf(active); u.isOpen() {
+		wait = min(wait, u.probeInterval(r.now()))
+	}
 	if a.Outcome != project.Succeeded {
 		wait = min(wait, a.RetryAt.Sub(r.now()))
 	}
@@ -131,7 +145,8 @@ func (r *Runner) conclude(a *attempt, outcome project.Outcome, message string) {
 	}
 	a.Phase, a.Outcome, a.Message = phaseDone, outcome, message
 	a.RetryDelay = min(max(2*a.RetryDelay, minRetryDelay), maxRetryDelay)
-	a.RetryAt = r.now().Add(a.RetryDelay)
+	a.EndedAt = r.now()
+	a.RetryAt = a.EndedAt.Add(a.RetryDelay)
 }
 
 func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Secret, log io.Writer) error {
@@ -180,7 +195,10 @@ func (r *Runner) switchingPhase(ctx context.Context, a *attempt, log io.Writer) 
 			return err
 		}
 	}
-	if a.Warnings, err = r.switchTo(ctx, a.Revision, log); err != nil {
+	if a.Warnings, err = r.switchTo(ctx, a, log); err != nil {
+		return err
+	}
+	if err := r.forgetEarlierAttempts(a); err != nil {
 		return err
 	}
 	if a.Substitution != "" {
@@ -189,6 +207,17 @@ func (r *Runner) switchingPhase(ctx context.Context, a *attempt, log io.Writer) 
 	warn(log, slices.DeleteFunc(slices.Clone(a.Warnings), func(warning string) bool { return slices.Contains(a.Shown, warning) }))
 	a.Phase, a.CreatedAt, a.ProgressAt = phaseStarting, r.now(), r.now()
 	return nil
+}
+
+// forgetEarlierAttempts gives the services a new start, unless the attempt is a retry. A crash counts for only one deploy.
+func (r *Runner) forgetEarlierAttempts(a *attempt) error {
+	switch {
+	case a.Trigger == byTimer:
+		return nil
+	case a.requested():
+		return errors.Join(r.remove(r.run(timelineFile)), r.remove(r.run(crashesFile)))
+	}
+	return r.remove(r.run(timelineFile))
 }
 
 // startingPhase returns 0 if it can continue at once.
@@ -206,7 +235,7 @@ func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (
 		return 0, errors.New(join(plan.problems))
 	case plan.outcome == project.Succeeded:
 		warn(log, w.endless())
-		if w.update.State != projectreport.Watching {
+		if !w.update.isOpen() {
 			if err := r.markGood(w); err != nil {
 				return 0, err
 			}
@@ -217,15 +246,7 @@ func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (
 		r.conclude(a, project.Succeeded, "")
 		return 0, nil
 	}
-	for _, problem := range plan.problems {
-		if !slices.Contains(a.Shown, problem.String()) {
-			a.Shown = append(a.Shown, problem.String())
-			fmt.Fprintln(log, "Waiting:", problem)
-		}
-		if restarted := problem.Cause == projectreport.Restarting || problem.Cause == projectreport.Restarted; restarted && a.LogsShownAt[problem.Service].IsZero() {
-			r.showLogs(ctx, w, a, []finding{problem}, log)
-		}
-	}
+	r.showWait(ctx, w, a, plan.problems, log)
 	return plan.recheckAfter, nil
 }
 

@@ -27,6 +27,7 @@ func (r *Runner) look(ctx context.Context, afterOutage bool) (w *world, err erro
 	if w.stopped, err = readJSON[[]string](r.local(stoppedFile)); err != nil {
 		return nil, err
 	}
+	w.timeline, _ = readJSON[timeline](r.run(timelineFile)) // The service replaces a damaged file.
 	if w.containers, err = r.docker.Containers(ctx, w.name); err != nil {
 		return nil, err
 	}
@@ -34,6 +35,7 @@ func (r *Runner) look(ctx context.Context, afterOutage bool) (w *world, err erro
 	w.update = w.lastUpdate()
 	w.migrations = updateMigrations(w.revision, stored, w.containers, afterOutage, w.now)
 	w.stopped = slices.DeleteFunc(w.stopped, w.runs)
+	w.extendTimeline(nil)
 	return w, nil
 }
 
@@ -72,6 +74,24 @@ func (r *Runner) record(ctx context.Context, a *attempt, exits []docker.Event, a
 	if err := r.writeJSON(w.file(migrationsFile), w.migrations); err != nil && afterOutage && !diskFull(err) {
 		return nil, err
 	}
+	return w, nil
+}
+
+// follow observes the revision for which an attempt has created the containers. It probes the routes, extends the
+// timeline, and rates the revision.
+func (r *Runner) follow(ctx context.Context, a *attempt, exits []docker.Event) (*world, error) {
+	answers := r.probeUpdate(ctx)
+	w, err := r.record(ctx, a, exits, false)
+	if err != nil || w.id == "" {
+		return w, err
+	}
+	w.extendTimeline(answers)
+	if decide(w, a).state == revisionFailed {
+		w.timeline.FailedAt = w.now
+	}
+	// A full disk must not keep a project down.
+	_ = r.writeJSON(r.run(timelineFile), w.timeline)
+	_ = r.rate(ctx, w, a)
 	return w, nil
 }
 

@@ -231,6 +231,15 @@ func (s *service) addImageVolume(name, target string) {
 	}
 }
 
+// publishes reports whether a service publishes a port of the guest.
+func (s *service) publishes(port int) bool {
+	ports, _ := s.attributes["ports"].([]any)
+	return slices.ContainsFunc(ports, func(entry any) bool {
+		attributes, _ := entry.(map[string]any)
+		return attributes["published"] == strconv.Itoa(port)
+	})
+}
+
 // service returns nil if the revision does not run a service.
 func (v *revision) service(name string) *service {
 	if i := slices.IndexFunc(v.services, func(s *service) bool { return s.name == name }); i >= 0 {

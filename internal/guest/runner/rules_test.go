@@ -155,7 +155,7 @@ func TestHealthCheckEndsTheWatch(t *testing.T) {
 	}
 	assert.Equal(t, 2*time.Second, duration(services(`web: {image: "app:1", healthcheck: {}}`), project.Succeeded))
 	assert.Equal(t, watchTime, duration(services(`web: {image: "app:1"}`), project.Succeeded))
-	assert.Equal(t, patience, duration(services(`web: {image: "app:1", healthcheck: {}, command: sick}`), project.Failed))
+	assert.Equal(t, project.DefaultStartTimeout, duration(services(`web: {image: "app:1", healthcheck: {}, command: sick}`), project.Failed))
 	g.deploy(services(`db: {image: "db:1"}, web: {image: "app:2", depends_on: {db: {condition: service_healthy, required: true}}}`), project.Failed)
 	assert.Contains(t, g.settle().Message, "requires a healthcheck")
 }

@@ -55,13 +55,13 @@ type Runner struct {
 	// sleep waits between two looks at the service's progress.
 	sleep func(ctx context.Context, d time.Duration) error
 	// probe sends a request to the port of a route.
-	probe func(ctx context.Context, route project.Route) answer
+	probe func(ctx context.Context, route project.Route) routeAnswer
 	// journal receives the logs that must outlast their containers.
 	journal io.Writer
 	// space returns the free and the total bytes of the disk.
 	space func() (free, total int64)
-	// surveyedAt is when this process has last asked the registries.
-	surveyedAt time.Time
+	// surveyedAt is when this process has last asked the registries, and probedAt is when it has last probed the routes.
+	surveyedAt, probedAt time.Time
 }
 
 // New returns the runner of this guest.

@@ -161,7 +161,9 @@ func TestRolloutSurvivesThePluginsDeathAtEachStep(t *testing.T) {
 			require.Greater(t, steps, 15)
 			return
 		}
-		require.Contains(t, p.night(rollout.RolledBack), "migrate has exited with code 1", "step %d", steps)
+		if p.report().Update != projectreport.RolledBack { // The guest ends a rollback by itself.
+			require.Contains(t, p.night(rollout.RolledBack), "migrate has exited with code 1", "step %d", steps)
+		}
 		require.Equal(t, fmt.Sprint("backup-", p.backups), p.rollout.Backup)
 		require.Equal(t, 1, strings.Count(fmt.Sprint(p.history), "start migrate"), "step %d", steps)
 		require.Equal(t, old, p.image("web"))

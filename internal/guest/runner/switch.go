@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -19,7 +20,7 @@ import (
 )
 
 // switchTo makes a staged revision the active one, and creates its containers. It returns warnings that last.
-func (r *Runner) switchTo(ctx context.Context, id string, log io.Writer) (warnings []string, _ error) {
+func (r *Runner) switchTo(ctx context.Context, a *attempt, log io.Writer) (warnings []string, _ error) {
 	// Docker completes a stop that its caller has abandoned, so the next attempt would misjudge that container.
 	ctx, cancel := linger(ctx, project.StopTimeout)
 	defer cancel()
@@ -31,10 +32,10 @@ func (r *Runner) switchTo(ctx context.Context, id string, log io.Writer) (warnin
 		return nil, err
 	}
 	old := w.revision
-	if old.id != id && len(w.containers) > 0 {
+	if old.id != a.Revision && len(w.containers) > 0 {
 		r.keepLogs(ctx, old)
 	}
-	v, err := r.revision(id)
+	v, err := r.revision(a.Revision)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +54,36 @@ func (r *Runner) switchTo(ctx context.Context, id string, log io.Writer) (warnin
 	if err := r.activate(old, v); err != nil {
 		return nil, err
 	}
-	return warnings, r.create(ctx, v, log)
+	if err := r.create(ctx, v, log); err != nil {
+		return nil, err
+	}
+	if u := v.lastUpdate(); u.startsAll(a) {
+		err = r.recreate(ctx, v, w.stuckContainers(), log)
+	}
+	return warnings, err
+}
+
+// recreate replaces those of some containers that Compose has kept. Compose gives their volumes to the new ones.
+func (r *Runner) recreate(ctx context.Context, v *revision, ids []string, log io.Writer) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	containers, err := r.docker.Containers(ctx, v.name)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, s := range v.services {
+		if slices.ContainsFunc(containersOf(s, containers), func(c docker.Container) bool { return slices.Contains(ids, c.ID) }) {
+			fmt.Fprintf(log, "Recreating %s with its volumes, because its container has crashed\n", s.name)
+			names = append(names, s.name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	dependents := slices.Sorted(maps.Keys(v.dependents(names))) // They may share the network of a container.
+	return r.create(ctx, v, log, slices.Concat([]string{"--force-recreate", "--"}, names, dependents)...)
 }
 
 func (r *Runner) createDirectories(v *revision) error {
@@ -158,9 +188,9 @@ func (r *Runner) activate(old, v *revision) error {
 var routineOutput = regexp.MustCompile(`(?m)^( (Container|Network|Volume) \S+  \w+|.*but was created for project.*)\n`)
 
 // create lets Compose create the containers, and adjusts them in ways that Compose does not notice.
-func (r *Runner) create(ctx context.Context, v *revision, log io.Writer) error {
+func (r *Runner) create(ctx context.Context, v *revision, log io.Writer, args ...string) error {
 	var output bytes.Buffer
-	err := r.docker.Compose(ctx, &output, v.composeArgs("create", "--pull", "never")...)
+	err := r.docker.Compose(ctx, &output, append(v.composeArgs("create", "--pull", "never"), args...)...)
 	fmt.Fprint(log, routineOutput.ReplaceAllString(output.String(), ""))
 	if err != nil {
 		return err

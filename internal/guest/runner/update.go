@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,6 +24,11 @@ type update struct {
 	// The remaining fields are empty unless the update rolls back on a failure, or is such a rollback.
 	State projectreport.UpdateState `json:"state,omitempty"`
 	Watch time.Duration             `json:"watch,omitempty"`
+	// At, StartTimeout and Unchanged are absent from the records of 1ca4344c. At is when the update was requested.
+	At           time.Time     `json:"at,omitzero"`
+	StartTimeout time.Duration `json:"startTimeout,omitempty"`
+	// Unchanged names the services that have the same image, settings and files as in Target.
+	Unchanged []string `json:"unchanged,omitempty"`
 	// Target is the revision to return to, and Backup has its data.
 	Target string `json:"target,omitempty"`
 	Backup string `json:"backup,omitempty"`
@@ -40,6 +46,54 @@ func (v *revision) lastUpdate() update {
 }
 
 func (f files) updateOf(id string) update { return (&revision{dir: f.state(id)}).lastUpdate() }
+
+// isOpen reports whether the revision has yet to show that it works as the one before the update did.
+func (u *update) isOpen() bool { return u.State != "" && u.State != projectreport.RolledBack }
+
+// tests reports whether the update is being watched, and has changed a service.
+func (u *update) tests(service string) bool {
+	return u.State == projectreport.Watching && !slices.Contains(u.Unchanged, service)
+}
+
+// expectedAnswers returns how the routes must answer for the revision to work.
+func (u *update) expectedAnswers() []routeAnswer {
+	if !u.isOpen() {
+		return nil
+	}
+	return u.Answers
+}
+
+// startTimeout returns how long a container that keeps running has to pass its health check and its routes.
+func (u *update) startTimeout() time.Duration {
+	switch {
+	case !u.isOpen():
+		return project.DefaultStartTimeout
+	case u.StartTimeout > 0:
+		return u.StartTimeout
+	case u.Watch != project.DefaultWatch: // The user of an earlier plugin has typed it.
+		return u.Watch
+	}
+	return project.DefaultStartTimeout
+}
+
+// probeInterval is longer for an update that has remained open, because services log each request.
+func (u *update) probeInterval(now time.Time) time.Duration {
+	if now.Sub(u.At) > u.startTimeout()+u.Watch {
+		return doubtTime / 2
+	}
+	return watchInterval
+}
+
+// isDisturbedBy reports whether the user has stopped a service since the update, so that a verdict says nothing about it.
+func (u *update) isDisturbedBy(v verdict) bool {
+	return slices.ContainsFunc(v.stopped, func(f finding) bool { return !slices.Contains(u.Stopped, f.Service) })
+}
+
+// isPassedBy reports whether the verdict on a working revision ends an open update.
+func (u *update) isPassedBy(v verdict) bool {
+	watched := u.State != projectreport.Watching || v.worksFor >= u.Watch
+	return u.isOpen() && watched && !u.isDisturbedBy(v)
+}
 
 // passed returns what remains of the record once its revision works.
 func (u *update) passed() update {
@@ -78,26 +132,40 @@ func (r *Runner) recordUpdate(ctx context.Context, q *project.Request) error {
 	if q.Kind == project.Pull && from != r.revisionOf(active) { // The Secret has more changes, which have never been applied.
 		u.Kind = project.Deploy
 	}
-	switch target := r.revisionOf(good); {
+	switch {
 	case q.Kind == project.Revert:
 		u = r.updateOf(from)
 		u.Kind, u.State, u.Target = project.Revert, projectreport.RollingBack, ""
+		u.At = r.now()
 	case q.Watch > 0:
-		w, err := r.look(ctx, false)
-		if err != nil {
+		if err := r.prepareWatch(ctx, q, v, &u); err != nil {
 			return err
-		}
-		if err := r.reserveSpace(); err != nil {
-			return err
-		}
-		u.State, u.Watch, u.Earlier, u.Stopped = projectreport.Watching, q.Watch, w.migrations, w.stopped
-		if u.Answers = r.probeAll(ctx, q.Routes); target != "" && target != v.id {
-			u.Target, u.Backup = target, text(r.state(target, "backup"))
 		}
 	case !u.keepsStopped():
 		return r.remove(v.file(updateFile))
 	}
 	return r.writeJSON(v.file(updateFile), u)
+}
+
+// prepareWatch adds to the record of an update how the project has worked before it.
+func (r *Runner) prepareWatch(ctx context.Context, q *project.Request, v *revision, u *update) error {
+	w, err := r.look(ctx, false)
+	if err != nil {
+		return err
+	}
+	target, err := r.linked(good)
+	if err != nil {
+		return err
+	}
+	u.State, u.At = projectreport.Watching, r.now()
+	u.Watch, u.StartTimeout = q.Watch, q.StartTimeout
+	u.Earlier, u.Stopped = w.migrations, w.stopped
+	u.Answers = r.probeAll(ctx, q.Routes)
+	if target.id != "" && target.id != v.id {
+		u.Target, u.Backup = target.id, text(target.file("backup"))
+		u.Unchanged = unchangedServices(target, v)
+	}
+	return r.reserveSpace()
 }
 
 // reserveFile occupies reserveSize bytes during a watch, so that a revision which fills the disk leaves room for its rollback.

@@ -157,7 +157,7 @@ func TestServiceMayRestartUntilItsDatabaseAnswers(t *testing.T) {
 
 func TestRoutedPortMustAnswerAsBefore(t *testing.T) {
 	p := watchedApplication(t)
-	p.publish("app:1", "web", "500")
+	p.publish("app:1", "web", "404 shop")
 	require.Contains(t, p.night(rollout.RolledBack), "port 80")
 	p.container("web").program = "500"
 	p.publish("app:1", "web", "500")
@@ -186,8 +186,10 @@ func TestOldRevisionThatFailsTooIsReportedUntilItWorks(t *testing.T) {
 	require.Equal(t, rollout.Unhealthy, state)
 	require.Equal(t, projectreport.RollbackFailed, p.report().Update, "the route still returns errors")
 	p.container("web").program = ""
+	p.pass(10)
 	require.Equal(t, projectreport.RolledBack, p.report().Update)
 	p.container("web").program = "500"
+	p.tick()
 	require.Equal(t, projectreport.RolledBack, p.report().Update, "a later failure must not advise restoring the old backup")
 	p.container("web").program = ""
 	_, err := p.roll(p.rollout.Deployed, rollout.Options{Kind: project.Deploy})
@@ -272,10 +274,10 @@ func TestProbeTellsErrorsFromAnswers(t *testing.T) {
 	}))
 	port := server.Listener.Addr().(*net.TCPAddr).Port
 	for host, want := range map[string]answer{"200": serves, "401": serves, "502": listens} {
-		require.Equal(t, want, probeRoute(t.Context(), project.Route{Host: host, Port: port}))
+		require.Equal(t, want, probeRoute(t.Context(), project.Route{Host: host, Port: port}).Answer)
 	}
 	server.Close()
-	require.Equal(t, closes, probeRoute(t.Context(), project.Route{Port: port}))
+	require.Equal(t, closes, probeRoute(t.Context(), project.Route{Port: port}).Answer)
 }
 
 // The backup is from before the rollback, so it has no record of it.
@@ -341,6 +343,7 @@ func TestSilentPortIsReportedIfNothingCanBeRolledBack(t *testing.T) {
 	require.Contains(t, p.night(rollout.Unhealthy), "port 80")
 
 	p.container("web").program = ""
+	p.tick()
 	require.Empty(t, p.report().Update)
 	p.night(rollout.Unchanged)
 }
@@ -361,12 +364,11 @@ func TestWarningsLastWhileTheGuestWaitsForItsSecret(t *testing.T) {
 
 func TestPortsAreProbedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, began := &Runner{probe: func(context.Context, project.Route) answer {
+		r, began := &Runner{probe: func(context.Context, project.Route) routeAnswer {
 			time.Sleep(probeTimeout)
-			return listens
+			return routeAnswer{Answer: listens}
 		}}, time.Now()
-		silent := r.silentPorts(t.Context(), []routeAnswer{{project.Route{Port: 80}, listens}, {project.Route{Port: 81}, serves}})
-		require.Equal(t, projectreport.Findings{{Cause: projectreport.PortSilent, Number: 81}}, reported(silent))
+		require.Len(t, r.probeAll(t.Context(), []project.Route{{Port: 80}, {Port: 81}}), 2)
 		require.Equal(t, probeTimeout, time.Since(began))
 	})
 }

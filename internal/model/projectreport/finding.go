@@ -3,6 +3,7 @@ package projectreport
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -63,7 +64,7 @@ var sentences = map[Cause]string{
 	Unhealthy:            "the service NAME is unhealthy",
 	NotHealthyYet:        "the service NAME is not healthy yet",
 	ConditionUnmet:       "the service NAME does not meet the condition in depends_on of OTHER; it must run, and service_healthy requires a healthcheck",
-	PortSilent:           "port NUMBER, to which a route leads, no longer answers as it did before the update",
+	PortSilent:           "port NUMBER, to which a route leads, does not answer as it did before the update",
 	SecretMissing:        "the guest lacks the project's Secret",
 	RunnerDown:           "infra-compose.service is not running in the guest",
 	DockerDown:           "docker.service is not running in the guest",
@@ -94,6 +95,11 @@ const maxShown = 5
 type Findings []Finding
 
 func (list Findings) String() string { return join(list, Finding.String, ", and ") }
+
+// Only reports whether there are findings, and all of them have one cause.
+func (list Findings) Only(cause Cause) bool {
+	return len(list) > 0 && !slices.ContainsFunc(list, func(f Finding) bool { return f.Cause != cause })
+}
 
 // Names lists the names of services. It replaces any text that is not such a name.
 func Names(services ...string) string {

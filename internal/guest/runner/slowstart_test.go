@@ -1,0 +1,135 @@
+package runner
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+)
+
+const (
+	migratesInEntryPoint = "migrate 180"
+
+	checkedWeb   = `web: {image: "app:1", restart: always, healthcheck: {}}`
+	publishedWeb = `web: {image: "app:1", restart: always, ports: [{published: "80"}]}`
+)
+
+func TestServiceMayMigrateInItsEntryPoint(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{checkedWeb, publishedWeb} {
+		p := newPlugin(t, services(file))
+		p.publish("app:1", "web", migratesInEntryPoint)
+		p.before = func() {
+			if p.isMigrating(p.container("web")) {
+				_, _, err := p.Check(t.Context(), "")
+				require.Error(t, err, "the check passes during the migration")
+			}
+		}
+		p.night(rollout.Updated)
+		require.Equal(t, []string{"stop web", "start web"}, p.history)
+		require.GreaterOrEqual(t, p.now.Sub(p.container("web").State.StartedAt), 3*time.Minute+nightly.Watch, "the watch follows the migration")
+	}
+}
+
+func TestOtherServicesMayFailUntilTheMigrationHasEnded(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ file, failure string }{
+		{checkedWeb + `, other: {image: "app:1", restart: always}`, exitsAtOnce},
+		{publishedWeb + `, other: {image: "app:1"}`, exitsAtOnce},
+		{`web: {image: "app:1"}, other: {image: "app:2", healthcheck: {}, ports: [{published: "80"}]}`, "sick"},
+	} {
+		p := newPlugin(t, services(c.file))
+		p.publish("app:1", "web", migratesInEntryPoint)
+		p.before = func() {
+			p.container("other").program = ""
+			if p.isMigrating(p.container("web")) {
+				p.container("other").program = c.failure
+			}
+		}
+		p.night(rollout.Updated)
+	}
+}
+
+func TestStartEndsAfterTheTypedDuration(t *testing.T) {
+	t.Parallel()
+	for watch, want := range map[time.Duration]time.Duration{
+		nightly.Watch: 15 * time.Minute, 4 * time.Minute: 4 * time.Minute, 15 * time.Second: time.Minute,
+	} {
+		p := newPlugin(t, services(checkedWeb))
+		p.publish("app:1", "web", "sick")
+		var lifetime time.Duration
+		p.onStop = func(c *fakeContainer) { lifetime = p.now.Sub(c.State.StartedAt) }
+		state, _ := p.pull(rollout.Options{Watch: watch})
+		require.Equal(t, rollout.RolledBack, state)
+		require.InDelta(t, want.Seconds(), lifetime.Seconds(), 20)
+	}
+}
+
+// crashOnce lets a service crash at a time, unless it has no running container then.
+func (p *pluginModel) crashOnce(service string, at time.Time) {
+	p.before = func() {
+		c := p.container(service)
+		if c.program == exitsAtOnce {
+			c.program = ""
+		}
+		if p.now.Equal(at) {
+			c.program = exitsAtOnce
+		}
+	}
+}
+
+func TestOneCrashOfAnUnchangedServiceUndoesNoUpdate(t *testing.T) {
+	t.Parallel()
+	for _, side := range []string{`side: {image: "app:2", restart: always}`, `side: {image: "app:2"}`} {
+		p := newPlugin(t, services(publishedWeb+", "+side))
+		for range 2 {
+			p.push("app:1")
+			p.crashOnce("side", p.now.Add(90*time.Second))
+			require.Contains(t, p.night(rollout.Updated), "the service side")
+			p.requireGreen()
+		}
+	}
+}
+
+func TestCrashLoopOfAnUnchangedServiceFailsOnlyTheUpdate(t *testing.T) {
+	t.Parallel()
+	p := newPlugin(t, services(publishedWeb+`, side: {image: "app:2", restart: always}`))
+	p.push("app:1")
+	p.before = func() {
+		p.container("side").program = ""
+		if p.image("web") == p.pin("app:1") {
+			p.container("side").program = crashesSlowly
+		}
+	}
+	require.Contains(t, p.night(rollout.RolledBack), "side keeps crashing")
+}
+
+func TestInterruptedWatchHasTheSameVerdict(t *testing.T) {
+	p := watchedApplication(t)
+	p.publish("app:1", "web", "500")
+	p.dieAfter = 30
+	p.night(rollout.Starting)
+	p.now = p.now.Add(time.Hour)
+	p.pass(2)
+	p.requireRed("port 80")
+	require.Equal(t, projectreport.Watching, p.report().Update)
+	require.NotContains(t, []string{p.revisionOf(good), p.revisionOf(stable)}, p.revisionOf(active))
+	p.night(rollout.RolledBack)
+}
+
+func TestDeployRecreatesAContainerThatKeepsCrashing(t *testing.T) {
+	g := deployed(t)
+	g.losePower()
+	for _, service := range []string{"web", "cron"} {
+		g.container(service).program = exitsAtOnce // The container has a stale PID file.
+	}
+	require.Equal(t, project.Failed, g.settle().Outcome)
+	g.pass(3)
+	db := g.container("db").ID
+	g.deploy(application("app:1", succeeds, "first"), project.Succeeded)
+	require.Equal(t, db, g.container("db").ID)
+}
