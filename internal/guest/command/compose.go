@@ -25,6 +25,7 @@ const composeUsage = `infra-compose runs the Compose project that kubectl infra 
   install             installs Docker and the service infra-compose
   serve, stop         run and stop the project, as that service does
   session             answers the requests of the plugin
+  inherit             reads from the controller which images the project had after its restored backup
 
 For plugins and guests of earlier releases:
 
@@ -74,6 +75,8 @@ func runProject(s streams, args []string) (int, error) {
 		return 0, r.Stop(ctx)
 	case "session":
 		return 0, r.Session(ctx, s.in, s.out)
+	case "inherit":
+		return 0, inheritImages(r, s.in)
 	case "wait":
 		result := r.Wait(ctx, argument, s.out)
 		if result.Message != "" {
@@ -99,6 +102,14 @@ func runProject(s streams, args []string) (int, error) {
 	}
 	fmt.Fprint(s.err, composeUsage)
 	return 0, errUsage
+}
+
+func inheritImages(r *runner.Runner, in io.Reader) error {
+	var record project.ImageRecord
+	if err := json.NewDecoder(in).Decode(&record); err != nil {
+		return err
+	}
+	return r.Inherit(record)
 }
 
 func execCompose(r *runner.Runner, args []string, messages io.Writer) error {

@@ -53,7 +53,7 @@ type attempt struct {
 	AfterOutage bool
 	// Refusal says why the Secret's revision cannot be staged. The attempt then starts the active revision.
 	Refusal string
-	// Substitution is a warning that the attempt starts the last good revision, because the Secret's is not built.
+	// Substitution is a warning that the attempt starts the last good revision, because the data lacks an image of the Secret's.
 	Substitution string
 	// Revision is the revision that the attempt starts.
 	Revision string

@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"errors"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -54,11 +53,7 @@ func (r *Runner) cleanUp(ctx context.Context) error {
 		return err
 	}
 	pins = append(pins, recent...)
-	local := slices.Clone(pins)
-	for _, rejected := range r.pulls().Rejected { // Each pull would download them again.
-		local = slices.AppendSeq(local, maps.Values(rejected))
-	}
-	if err := r.removeImages(ctx, local); err != nil {
+	if err := r.removeImages(ctx, pins); err != nil {
 		return err
 	}
 	return r.removeSavedImages(pins)

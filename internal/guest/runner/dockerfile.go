@@ -39,7 +39,7 @@ func (r *Runner) resolveBases(ctx context.Context, b *project.Build, q *project.
 		}
 		if local, err := r.docker.Image(ctx, base); err == nil && !q.Pull && len(local.RepoDigests) > 0 {
 			_, digests[base], _ = strings.Cut(local.RepoDigests[0], "@")
-		} else if digest, err := r.resolve(ctx, base, authFor(q.Secret.Credentials, base)); err == nil {
+		} else if digest, err := r.digestOf(ctx, base, q.Secret.Credentials); err == nil {
 			digests[base] = digest
 		}
 	}

@@ -146,8 +146,7 @@ func (r *Runner) pullAhead(ctx context.Context, secrets string, log io.Writer) e
 		if project.IsBuilt(s.image) {
 			continue
 		}
-		fmt.Fprintln(log, "Pulling the image of", s.name)
-		_, _ = r.pull(ctx, s, "", []byte(text(filepath.Join(secrets, project.KeyRegistry)))) // Staging reports the error.
+		_, _ = r.pull(ctx, s, "", []byte(text(filepath.Join(secrets, project.KeyRegistry))), log) // Staging reports the error.
 	}
 	return nil
 }

@@ -92,6 +92,10 @@ func (g *guestModel) replaceGuest() {
 	next := &Runner{files: files{root: memoryDir(g.t), beforeWrite: g.step}, resolve: g.resolve, sleep: sleep, probe: g.visit, journal: io.Discard}
 	next.fenced, next.now = func() bool { return false }, func() time.Time { return g.now }
 	next.space = func() (free, total int64) { return 5<<30 - g.filled.Load(), 10 << 30 }
+	next.identify = func(ctx context.Context, name, _ string, auth docker.Auth) (string, error) {
+		digest, err := g.resolve(ctx, name, auth)
+		return g.idOf(digest), err
+	}
 	next.takeOver = func(context.Context) error { return nil }
 	d := &fakeDocker{g: g, session: 1, images: map[string]docker.Image{}}
 	if g.Runner != nil {
@@ -350,7 +354,13 @@ func (g *guestModel) restoreAlone(backup string) {
 
 // restore also gives the guest the record of the final backup, as the controller does.
 func (g *guestModel) restore(backup string) {
-	g.restoreAlone(backup) //RECORD
+	secret, err := g.readSecret()
+	require.NoError(g.t, err)
+	g.stopUnit()
+	record, err := project.ReadImageRecord(func(path string) ([]byte, error) { return os.ReadFile(g.path(path)) }, secret.ID().Revision)
+	require.NoError(g.t, err)
+	g.restoreAlone(backup)
+	require.NoError(g.t, g.Inherit(record))
 }
 
 func (g *guestModel) stopByHand(service string) {

@@ -27,6 +27,7 @@ func (r *Runner) reconcile(ctx context.Context, exits []docker.Event) (time.Dura
 	} else if err != nil {
 		return 0, err
 	}
+	r.firstToken()
 	a, err := r.status()
 	if err != nil {
 		return 0, err
@@ -164,7 +165,7 @@ func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Se
 		return err
 	}
 	last := r.revisionOf(good)
-	if errors.Is(err, errUnbuilt) && last != "" && last != a.Secret.Revision {
+	if last != "" && last != a.Secret.Revision && (errors.Is(err, errUnbuilt) || r.hasLostInheritedImage(ctx, secret)) {
 		a.Substitution = "the last project that worked runs instead of the deployed one, because " + err.Error()
 	} else {
 		a.Refusal, last = err.Error(), r.revisionOf(active)
@@ -203,6 +204,11 @@ func (r *Runner) switchingPhase(ctx context.Context, a *attempt, log io.Writer) 
 	}
 	if a.Substitution != "" {
 		a.Warnings = append(a.Warnings, a.Substitution)
+	}
+	if a.Revision == a.Secret.Revision {
+		if err := r.remove(r.local(inheritedFile)); err != nil {
+			return err
+		}
 	}
 	warn(log, slices.DeleteFunc(slices.Clone(a.Warnings), func(warning string) bool { return slices.Contains(a.Shown, warning) }))
 	a.Phase, a.CreatedAt, a.ProgressAt = phaseStarting, r.now(), r.now()

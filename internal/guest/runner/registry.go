@@ -2,24 +2,15 @@ package runner
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
-	"net"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/distribution/reference"
 	"golang.org/x/sys/unix"
-	"oras.land/oras-go/v2/errdef"
-	"oras.land/oras-go/v2/registry/remote"
-	"oras.land/oras-go/v2/registry/remote/auth"
-	"oras.land/oras-go/v2/registry/remote/errcode"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -32,58 +23,45 @@ const (
 	surveyTimeout = 30 * time.Second
 )
 
-// errVanished means that a registry answers, but does not supply an image.
-var errVanished = errors.New("the registry does not supply the image")
-
 // survey has the last answers of the registries.
 type survey struct {
 	At time.Time
-	// Moved has the pin of each image whose tag names another digest.
+	// Moved has the pin of each image whose tag names another image.
 	Moved map[string]string
 	// Problems says for a pin why the next guest may lack its image.
 	Problems map[string]string
 }
 
-// authFor returns the credential for an image's registry.
-func authFor(credentials []byte, image string) docker.Auth {
-	named, err := reference.ParseNormalizedNamed(image)
-	if err != nil {
-		return docker.Auth{}
-	}
-	_, login := decodeCredentials(credentials).For(reference.Domain(named))
-	if pair, err := base64.StdEncoding.DecodeString(login.Auth); err == nil && len(pair) > 0 {
-		login.Username, login.Password, _ = strings.Cut(string(pair), ":")
-	}
-	return docker.Auth{Username: login.Username, Password: login.Password, IdentityToken: login.IdentityToken}
+// digestOf asks a registry for the digest of an image. The error can match errVanished.
+func (r *Runner) digestOf(ctx context.Context, image string, credentials []byte) (string, error) {
+	return withLogin(credentials, image, func(auth docker.Auth) (string, error) { return r.resolve(ctx, image, auth) })
 }
 
-// resolveInRegistry sends a HEAD request, which Docker Hub does not count as a pull.
-func resolveInRegistry(ctx context.Context, image string, a docker.Auth) (string, error) {
-	named, err := reference.ParseDockerRef(image)
+// tagNames asks the registry whether a service's tag names the image with a pin and an ID. The ID may be empty. A tag's digest
+// also changes with the images for other platforms.
+func (r *Runner) tagNames(ctx context.Context, s *service, pin, id string, credentials []byte) (bool, error) {
+	if project.IsBuilt(s.image) {
+		return false, errVanished
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	digest, err := r.digestOf(ctx, s.image, credentials)
 	if err != nil {
-		return "", err
+		return false, err
 	}
-	repository, err := remote.NewRepository(named.String())
-	if err != nil {
-		return "", err
+	if strings.HasSuffix(pin, "@"+digest) {
+		return true, nil
 	}
-	registry := repository.Reference.Registry
-	repository.Client = &auth.Client{Credential: auth.StaticCredential(registry, auth.Credential{
-		Username: a.Username, Password: a.Password, RefreshToken: a.IdentityToken,
-	})}
-	manifest, err := repository.Resolve(ctx, repository.Reference.Reference)
-	host := (&url.URL{Host: registry}).Hostname()
-	if _, unanswered := errors.AsType[*url.Error](err); unanswered && (host == "localhost" || net.ParseIP(host).IsLoopback()) {
-		repository.PlainHTTP = true // Docker does the same.
-		manifest, err = repository.Resolve(ctx, repository.Reference.Reference)
+	identify := func(image string) (string, error) {
+		return withLogin(credentials, image, func(auth docker.Auth) (string, error) { return r.identify(ctx, image, s.platform, auth) })
 	}
-	// Docker Hub denies the access to a repository that has been deleted.
-	response, answered := errors.AsType[*errcode.ErrorResponse](err)
-	denied := answered && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden)
-	if denied || errors.Is(err, errdef.ErrNotFound) || errors.Is(err, auth.ErrBasicCredentialNotFound) {
-		return "", errVanished
+	if id == "" {
+		if id, err = identify(pin); err != nil {
+			return false, err
+		}
 	}
-	return manifest.Digest.String(), err
+	now, err := identify(s.image)
+	return now == id, err
 }
 
 // ProtectImages asks the registries for the images that the project and its rollback need, and saves each image that
@@ -108,9 +86,9 @@ func (r *Runner) ProtectImages(ctx context.Context) error {
 			if project.IsBuilt(image) {
 				continue
 			}
-			pin, credential := v.pins[image], authFor(secret.Credentials, image)
-			if link == active && pin != image {
-				if digest, err := r.resolve(asking, image, credential); err == nil && !strings.HasSuffix(pin, "@"+digest) {
+			pin := v.pins[image]
+			if user := v.serviceWith(image); user != nil && link == active && pin != image {
+				if same, err := r.tagNames(asking, user, pin, r.imageID(ctx, pin), secret.Credentials); err == nil && !same {
 					s.Moved[image] = pin
 				}
 			}
@@ -118,7 +96,7 @@ func (r *Runner) ProtectImages(ctx context.Context) error {
 				continue
 			}
 			asked[pin] = true
-			if problem := r.protectImage(ctx, asking, pin, credential); problem != nil && link == active {
+			if problem := r.protectImage(ctx, asking, pin, secret.Credentials); problem != nil && link == active {
 				s.Problems[pin] = fmt.Sprintf("a new guest may lack the image %s: %v", image, problem)
 			}
 		}
@@ -135,8 +113,8 @@ func (r *Runner) ProtectImages(ctx context.Context) error {
 	return errors.New(strings.Join(slices.Sorted(maps.Values(s.Problems)), "; "))
 }
 
-func (r *Runner) protectImage(ctx, asking context.Context, pin string, credential docker.Auth) error {
-	switch _, err := r.resolve(asking, pin, credential); {
+func (r *Runner) protectImage(ctx, asking context.Context, pin string, credentials []byte) error {
+	switch _, err := r.digestOf(asking, pin, credentials); {
 	case err == nil:
 		return nil
 	case !errors.Is(err, errVanished):

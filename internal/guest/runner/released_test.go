@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
@@ -33,4 +34,23 @@ func TestReleasedStateStartsAndRollsBack(t *testing.T) {
 
 	g.deploy(migratingApp("a"), project.Succeeded)
 	require.Contains(t, g.d.images, "built-1")
+}
+
+// In the archive, the runner of 1ca4344c has rolled back a new db:1. Its plugin has then died while it watched a new app:1,
+// whose service web answers 500.
+func TestReleasedUpdateRecordsKeepTheirMeaning(t *testing.T) {
+	t.Parallel()
+	p := &pluginModel{guestModel: newGuest(t), file: application("app:1", succeeds, "first"), pulled: 2, before: func() {}}
+	const archive = "testdata/1ca4344c.tar.gz"
+	require.FileExists(t, archive)
+	require.NoError(t, exec.Command("tar", "-xzf", archive, "-C", p.root).Run())
+	working := []string{p.pin("app:1"), p.pin("db:1")}
+	p.push("db:1")
+	p.pushOtherPlatform("db:1")
+	p.publish("app:1", "web", "500")
+
+	require.Contains(t, p.night(rollout.RolledBack), "port 80")
+	require.Equal(t, "backup-2", p.rollout.Backup)
+	p.night(rollout.Unchanged)
+	require.Equal(t, working, p.images())
 }

@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 // These are the conditions of depends_on that require more than a start.
@@ -141,7 +143,7 @@ func fields(line string, count int) []string {
 }
 
 func loadRevision(id, dir string) (*revision, error) {
-	v := &revision{id: id, dir: dir, pins: map[string]string{}}
+	v := &revision{id: id, dir: dir}
 	content, err := os.ReadFile(v.file("compose.json"))
 	if err != nil {
 		return nil, err
@@ -154,10 +156,7 @@ func loadRevision(id, dir string) (*revision, error) {
 		return nil, fmt.Errorf("%s is damaged: %w", v.file("compose.json"), err)
 	}
 	v.name, v.resources = text(v.file("name")), model.resources
-	for _, line := range v.lines("pins") {
-		f := fields(line, 2)
-		v.pins[f[0]] = f[1]
-	}
+	v.pins = parsePins(text(v.file(project.PinsFile)))
 	for _, line := range v.lines("mounts") {
 		f := fields(line, 3)
 		v.uploads = append(v.uploads, upload{key: f[0], digest: f[1], path: f[2]})
@@ -243,6 +242,14 @@ func (s *service) publishes(port int) bool {
 // service returns nil if the revision does not run a service.
 func (v *revision) service(name string) *service {
 	if i := slices.IndexFunc(v.services, func(s *service) bool { return s.name == name }); i >= 0 {
+		return v.services[i]
+	}
+	return nil
+}
+
+// serviceWith returns the first service that has an image, or nil.
+func (v *revision) serviceWith(image string) *service {
+	if i := slices.IndexFunc(v.services, func(s *service) bool { return s.image == image }); i >= 0 {
 		return v.services[i]
 	}
 	return nil

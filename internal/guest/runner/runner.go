@@ -48,7 +48,9 @@ type Runner struct {
 	docker engine
 	// resolve asks a registry for the digest of an image. The error can match errVanished.
 	resolve func(ctx context.Context, image string, auth docker.Auth) (string, error)
-	fenced  func() bool
+	// identify asks a registry for the ID of an image.
+	identify func(ctx context.Context, image, platform string, auth docker.Auth) (string, error)
+	fenced   func() bool
 	// takeOver makes sure that the project's unit runs this package.
 	takeOver func(ctx context.Context) error
 	now      func() time.Time
@@ -68,7 +70,8 @@ type Runner struct {
 func New() *Runner {
 	r := &Runner{
 		files: files{root: "/", beforeWrite: func() error { return nil }}, docker: docker.New(),
-		resolve: resolveInRegistry, fenced: freeze.Fenced, now: time.Now, space: diskSpace, sleep: sleep, probe: probeRoute, journal: io.Discard,
+		resolve: resolveInRegistry, identify: identifyInRegistry,
+		fenced: freeze.Fenced, now: time.Now, space: diskSpace, sleep: sleep, probe: probeRoute, journal: io.Discard,
 	}
 	r.takeOver = r.replaceScript
 	return r
@@ -81,7 +84,7 @@ func (f files) path(elements ...string) string {
 
 // state returns a path in the state that backups contain.
 func (f files) state(elements ...string) string {
-	return f.path(project.Root, ".state", filepath.Join(elements...))
+	return f.path(project.State, filepath.Join(elements...))
 }
 
 // local returns a path in the state that lasts as long as the guest.

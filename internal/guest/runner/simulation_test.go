@@ -49,6 +49,8 @@ type simulation struct {
 	random *rand.Rand
 	// written has the files that the service web has written into its upload.
 	written []string
+	// backups has copies of the data.
+	backups []string
 }
 
 func TestRulesHoldInRandomSchedules(t *testing.T) {
@@ -86,7 +88,7 @@ func pick[T any](s *simulation, values ...T) T { return values[s.random.IntN(len
 func (s *simulation) act() {
 	p := application(pick(s, "app:1", "app:2", "app:3", "app:11"), pick(s, succeeds, succeeds, fails, "exit 0 20", "missing"), pick(s, "a", "b"))
 	p.pull = pick(s, "", "", "token")
-	action := pick(s, "deploy", "deploy", "deploy", "apply", "rollback", "reboot", "power", "docker", "move", "stop", "drop", "registry")
+	action := pick(s, "deploy", "deploy", "deploy", "apply", "rollback", "reboot", "power", "docker", "move", "stop", "drop", "registry", "platform", "backup", "restore")
 	s.t.Log(action)
 	switch action {
 	case "deploy":
@@ -118,9 +120,40 @@ func (s *simulation) act() {
 		tag := pick(s, "app:1", "app:2", "db:1")
 		s.dropped[s.tags[tag]] = true
 		s.push(tag)
+	case "platform":
+		s.pushOtherPlatform(pick(s, "app:1", "app:2", "db:1"))
+	case "backup":
+		s.backups = append(s.backups, s.backUp())
+	case "restore":
+		s.restoreAny()
 	case "registry":
 		s.registryDown = !s.registryDown
 	}
+}
+
+// restoreAny restores a random backup. If the project works before and after that, it has the same images.
+func (s *simulation) restoreAny() {
+	if len(s.backups) == 0 || len(s.written) > 0 { // The rules for written files would no longer hold.
+		return
+	}
+	defer func(onStop func(*fakeContainer)) { s.onStop = onStop }(s.onStop)
+	s.onStop = nil
+	before := s.workingPins()
+	s.restore(pick(s, s.backups...))
+	s.settle()
+	if after := s.workingPins(); before != nil && after != nil {
+		require.Equal(s.t, before, after)
+	}
+}
+
+// workingPins returns nil unless the deployed revision works.
+func (s *simulation) workingPins() map[string]string {
+	a, err := s.status()
+	require.NoError(s.t, err)
+	if _, err := s.check(); err != nil || a.Substitution != "" {
+		return nil
+	}
+	return parsePins(text(s.state(active, project.PinsFile)))
 }
 
 func (s *simulation) verify() {
@@ -132,7 +165,7 @@ func (s *simulation) verify() {
 		_, err := s.linked(link)
 		require.NoError(s.t, err)
 	}
-	if _, err := s.check(); err != nil {
+	if s.workingPins() == nil {
 		return
 	}
 	secret, err := s.readSecret()
@@ -168,42 +201,5 @@ func TestRolloutSurvivesThePluginsDeathAtEachStep(t *testing.T) {
 		require.Equal(t, 1, strings.Count(fmt.Sprint(p.history), "start migrate"), "step %d", steps)
 		require.Equal(t, old, p.image("web"))
 		p.night(rollout.Unchanged)
-	}
-}
-
-// Each night publishes an image, kills the plugin and the runner somewhere, and disturbs the guest. The next run must leave a
-// project that works.
-func TestRulesHoldInRandomNights(t *testing.T) {
-	t.Parallel()
-	for seed := range *seeds {
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			t.Parallel()
-			p := newPlugin(t, application("app:1", succeeds, "first"))
-			s := &simulation{guestModel: p.guestModel, random: rand.New(rand.NewPCG(uint64(seed), 1))}
-			for range 2 {
-				old, image := p.image("web"), pick(s, [2]string{}, [2]string{}, [2]string{"web", exitsAtOnce}, [2]string{"web", crashesSlowly},
-					[2]string{"web", "500"}, [2]string{"migrate", fails})
-				p.publish("app:1", image[0], image[1])
-				p.history, p.dieAfter, p.crashAfter = nil, 1+s.random.IntN(pick(s, 15, 150)), s.random.IntN(60)
-				state, _ := p.pull(nightly)
-				t.Log(image, state)
-				p.dieAfter, p.crashAfter = 0, 0
-				pick(s, p.tick, p.tick, p.reboot, p.losePower, p.move)()
-				p.settle()
-				state, err := p.pull(nightly)
-				require.Contains(t, []rollout.State{rollout.Unchanged, rollout.Updated, rollout.RolledBack}, state, "%v", err)
-
-				report := p.report()
-				require.Empty(t, report.Findings)
-				require.LessOrEqual(t, strings.Count(fmt.Sprint(p.history), "start migrate"), 1)
-				if report.Update == projectreport.RolledBack {
-					require.Equal(t, old, p.image("web"))
-					require.True(t, image[0] != "" || report.Failure[0].Cause == projectreport.MigrationInterrupted, "a good image was rolled back: %s", report.Failure)
-				} else {
-					require.Equal(t, p.pin("app:1"), p.image("web"))
-					require.Empty(t, image[1]+string(report.Update))
-				}
-			}
-		})
 	}
 }

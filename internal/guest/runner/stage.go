@@ -48,14 +48,18 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 		return nil, err
 	}
 	rebuilt := !maps.Equal(pinned, v.pins)
-	if err := r.fetchImages(ctx, v, secret.Credentials, log); err != nil {
+	old, err := r.linked(active)
+	if err != nil {
 		return nil, err
 	}
 	var skipped []string
 	if q.Kind == project.Pull && !q.Retry {
-		if skipped, err = r.skipRejected(v); err != nil {
-			return nil, err
-		}
+		skipped, err = r.fetchUnlessRejected(ctx, old, v, secret.Credentials, log)
+	} else {
+		err = r.fetchImages(ctx, old, v, secret.Credentials, log)
+	}
+	if err != nil {
+		return nil, err
 	}
 	plan, err := r.plan(ctx, v)
 	if err != nil || v.id == r.revisionOf(active) && !rebuilt {
@@ -66,7 +70,8 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 	}
 	if q.Kind == project.Pull {
 		plan.Changes = slices.DeleteFunc(plan.Changes, func(c project.Change) bool { return c.Action == project.Run })
-		if plan.Skipped = skipped; !plan.ChangesImage() {
+		plan.Skipped = skipped
+		if !plan.ChangesImage() {
 			return plan, nil
 		}
 	}
@@ -115,7 +120,7 @@ func (r *Runner) open(ctx context.Context, archive []byte, log io.Writer) (v *re
 		err = r.checkLimits(ctx, v)
 	}
 	if err == nil {
-		err = r.inheritPins(v)
+		err = r.inheritPins(v, log)
 	}
 	if err != nil {
 		discard()
@@ -146,32 +151,13 @@ func (r *Runner) checkLimits(ctx context.Context, v *revision) error {
 	return fmt.Errorf("the service %s has a limit in cpus, which requires a host with cgroup v2: remove it, or move the project", v.services[i].name)
 }
 
-// inheritPins gives each image the pin that it had before, unless the user has asked for new ones.
-func (r *Runner) inheritPins(v *revision) error {
-	if token := text(v.file("pull")); token != "" && token != text(r.state(active, "pull")) {
-		return nil
-	}
-	for _, link := range []string{active, good, previous} {
-		earlier, err := r.linked(link)
-		if err != nil {
-			return err
-		}
-		for _, s := range v.services {
-			if pin := earlier.pins[s.image]; pin != "" && v.pins[s.image] == "" {
-				v.pins[s.image] = pin
-			}
-		}
-	}
-	return nil
-}
-
 // keep stores the pins of a revision, and moves a new one into the data.
 func (r *Runner) keep(v *revision) error {
 	var pins []byte
 	for _, image := range slices.Sorted(maps.Keys(v.pins)) {
 		pins = fmt.Appendln(pins, image, v.pins[image])
 	}
-	if err := r.write(v.file("pins"), pins); err != nil {
+	if err := r.write(v.file(project.PinsFile), pins); err != nil {
 		return err
 	}
 	if err := r.writeJSON(v.file(stagedFile), r.now()); err != nil || v.dir == r.state(v.id) {
@@ -184,82 +170,6 @@ func (r *Runner) keep(v *revision) error {
 		return err
 	}
 	return nil
-}
-
-// fetchImages pins each image, and makes it available.
-func (r *Runner) fetchImages(ctx context.Context, v *revision, credentials []byte, log io.Writer) error {
-	for _, s := range v.services {
-		pin := v.pins[s.image]
-		if pin != "" {
-			switch _, _, err := r.localImage(ctx, pin); {
-			case err == nil:
-				continue
-			case !errors.Is(err, docker.ErrNotFound):
-				return err
-			case exists(r.savedImageFile(pin)):
-				fmt.Fprintln(log, "Loading the saved image of", s.name)
-				if err := r.loadImage(ctx, pin); err != nil {
-					return fmt.Errorf("the saved image of the service %s cannot be loaded: %w; %s", s.name, err, pullAdvice)
-				}
-				continue
-			}
-		}
-		fmt.Fprintln(log, "Pulling the image of", s.name)
-		var err error
-		if v.pins[s.image], err = r.pull(ctx, s, pin, credentials); err != nil {
-			advice := "correct the image, or if the registry requires a password, use --registry-auth"
-			if pin != "" && pin != s.image {
-				advice = "if the registry requires a password, use --registry-auth; if it has dropped the pinned image, " + pullAdvice
-			}
-			return fmt.Errorf("the image of the service %s cannot be pulled: %w; %s", s.name, err, advice)
-		}
-	}
-	return nil
-}
-
-const pullAdvice = "deploy with --pull to use the image that the tag names now"
-
-// pull downloads a service's image, and returns its pin. The given pin may be empty.
-func (r *Runner) pull(ctx context.Context, s *service, pin string, credentials []byte) (string, error) {
-	if err := r.rememberRepository(s.repository); err != nil {
-		return "", err
-	}
-	if pin == "" && strings.Contains(s.image, "@") {
-		pin = s.image
-	}
-	auth := authFor(credentials, s.image)
-	if pin != "" {
-		_, err := r.docker.Pull(ctx, pin, s.platform, auth)
-		return pin, err
-	}
-	digest, err := r.docker.Pull(ctx, s.image, s.platform, auth)
-	if err != nil {
-		return "", err
-	}
-	image, err := r.docker.Image(ctx, s.image)
-	if err != nil {
-		return "", err
-	}
-	// An image can have several digests, of which the registry may have dropped the older ones.
-	i := slices.IndexFunc(image.RepoDigests, func(pin string) bool { return strings.HasPrefix(pin, s.repository+"@"+digest) })
-	if i < 0 {
-		return "", errors.New("it has no digest")
-	}
-	return image.RepoDigests[i], nil
-}
-
-// localImage returns a pinned image, and the name by which Docker knows it. A loaded image has only its ID.
-func (r *Runner) localImage(ctx context.Context, pin string) (name string, _ docker.Image, _ error) {
-	image, err := r.docker.Image(ctx, pin)
-	if !errors.Is(err, docker.ErrNotFound) || !exists(r.savedImageFile(pin)) {
-		return pin, image, err
-	}
-	saved, err := readJSON[savedImage](r.savedImageFile(pin))
-	if err != nil {
-		return "", image, err
-	}
-	image, err = r.docker.Image(ctx, saved.ID)
-	return saved.ID, image, err
 }
 
 // writeLock writes the lock of a revision whose uploads are in place. Its label makes Compose recreate a

@@ -124,8 +124,11 @@ func (r *Runner) recordUpdate(ctx context.Context, q *project.Request) error {
 	}
 	secret, _ := r.readSecret() // Without a Secret, there is no update to undo.
 	from, u := secret.ID().Revision, update{Kind: q.Kind}
+	if err := r.accept(ctx, v); err != nil {
+		return err
+	}
 	if q.Kind == project.Revert || q.Kind == project.Rollback {
-		if err := r.reject(from, v); err != nil {
+		if err := r.reject(ctx, from, v); err != nil {
 			return err
 		}
 	}
