@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
@@ -248,6 +249,8 @@ func (s *guestSession) Prepare(ctx context.Context, _ string, _ map[string][]byt
 		return nil
 	})
 }
+
+func (*guestSession) InheritImages(context.Context, project.ImageRecord) error { return nil }
 
 func (*guestSession) HasSecret(context.Context, map[string][]byte) (bool, error) { return true, nil }
 

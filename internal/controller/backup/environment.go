@@ -9,6 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -65,6 +66,8 @@ type Guest interface {
 	Architecture(ctx context.Context) (string, error)
 	// HasSecret reports whether the guest has received a Secret with this data.
 	HasSecret(ctx context.Context, data map[string][]byte) (bool, error)
+	// InheritImages gives a record to the runner of a Compose project.
+	InheritImages(ctx context.Context, record project.ImageRecord) error
 	// Ports returns the guest's listening ports.
 	Ports(ctx context.Context) (guest.Ports, error)
 	// Require returns client.ErrAgentTooOld if the agent lacks a capability.

@@ -115,6 +115,13 @@ func (g *sshGuest) HasSecret(ctx context.Context, data map[string][]byte) (bool,
 	return err == nil && settings.SecretsDigest == guest.DigestSecrets(data), err
 }
 
+// InheritImages implements Guest.
+func (g *sshGuest) InheritImages(ctx context.Context, record project.ImageRecord) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return g.conn.InheritImages(ctx, record)
+}
+
 // Ports implements Guest.
 func (g *sshGuest) Ports(ctx context.Context) (guest.Ports, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)

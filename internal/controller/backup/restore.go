@@ -102,6 +102,9 @@ func (p *pass) restore(ctx context.Context) error {
 		p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the guest waits for the final backup of the guest that it replaces")
 		return nil
 	}
+	if err := p.passImagesOn(ctx, chosen); err != nil {
+		return err
+	}
 	if err := p.claim(ctx, claim, before); err != nil {
 		return err
 	}

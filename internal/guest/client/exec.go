@@ -54,6 +54,15 @@ func (c *Client) CheckProject(ctx context.Context) (code int, report *projectrep
 	return code, report, nil
 }
 
+// InheritImages gives the runner of a new guest the choices of images that are newer than its data.
+func (c *Client) InheritImages(ctx context.Context, record project.ImageRecord) error {
+	input, err := json.Marshal(record)
+	if err != nil {
+		return err
+	}
+	return c.call(ctx, project.Runner+" compose inherit", input, io.Discard)
+}
+
 // exitCode can still write to output after it has returned an error.
 func (c *Client) exitCode(ctx context.Context, command string, output io.Writer) (int, error) {
 	command = fmt.Sprintf("test -e %s && exit %d; %s", guest.FreezeRecord, pausedExitCode, command)

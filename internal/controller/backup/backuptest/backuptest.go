@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -38,6 +39,8 @@ func (s *Storage) Locate(context.Context, string, *v1alpha1.SecretReference) (st
 type Guest struct {
 	// Delivered is the Secret that the guest has.
 	Delivered map[string][]byte
+	// Inherited is the record that InheritImages has received.
+	Inherited *project.ImageRecord
 	// Machine is the guest's architecture.
 	Machine string
 	// Files maps each path to its content.
@@ -90,6 +93,12 @@ func (g *Guest) Prepare(ctx context.Context, _ string, secret map[string][]byte)
 // HasSecret implements backup.Guest.
 func (g *Guest) HasSecret(_ context.Context, data map[string][]byte) (bool, error) {
 	return maps.EqualFunc(g.Delivered, data, bytes.Equal), nil
+}
+
+// InheritImages implements backup.Guest.
+func (g *Guest) InheritImages(ctx context.Context, record project.ImageRecord) error {
+	g.Inherited = &record
+	return g.before(ctx, "InheritImages")
 }
 
 // Ports implements backup.Guest.
