@@ -69,7 +69,22 @@ func (u *ProjectUpdate) ask(ctx context.Context, g DeclaredGuest, q project.Requ
 	if err != nil {
 		return nil, err
 	}
+	if q.Operation == project.Stage || q.Operation == project.BuildImages {
+		q.HostFree = u.hostFree(ctx, g)
+	}
 	return u.runner.ask(q, u.Log)
+}
+
+// hostFree returns nil unless the free space of a guest's host is known.
+func (u *ProjectUpdate) hostFree(ctx context.Context, g DeclaredGuest) *int64 {
+	p, err := u.Options.Contracts.declaredPair(ctx, g)
+	if err != nil || p.current == nil {
+		return nil
+	}
+	if free, known := u.Options.Contracts.HostFreeBytes(ctx, p.current); known {
+		return &free
+	}
+	return nil
 }
 
 // Create creates the Secret and the Infra, waits until the project works, and backs it up.
@@ -138,6 +153,8 @@ func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (
 	guest, err := u.Options.Contracts.CheckUpdate(ctx, g)
 	moving := errors.Is(err, ErrMoving) && u.Project.Has(u.Secret) // An earlier run may have begun the move.
 	switch {
+	case u.Rollout.ResumeOnly && errors.Is(err, ErrMoving):
+		return nil, err
 	case u.Rollout.Unattended && (errors.Is(err, ErrMoving) || errors.Is(err, errStopped) || err == nil && guest == nil):
 		return nil, ErrSkipped
 	case moving:

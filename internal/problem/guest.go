@@ -112,7 +112,8 @@ func (g *guest) problems() []Problem {
 func (g *guest) adaptToProject(p *Problem) {
 	switch p.Reason {
 	case v1alpha1.ReasonCheckFailed:
-		p.Remedy = "See what fails, and let a running migration finish. If an update has broken the project, deploy a correction, or use deploy --rollback"
+		p.Remedy = "See what fails, and let a running migration finish. A deploy recreates a container that keeps crashing. " +
+			"If an update has broken the project, deploy a correction, or use deploy --rollback"
 		p.Command = p.command("exec NAME -- infra-compose check")
 		// The failed update is a problem of its own, but a notification can contain only this one.
 		if update := g.firstMatch(guestRules(fault.ConditionProjectUpdated), g.current.Status.Conditions, g.now); update != nil && update.Severity == Critical {

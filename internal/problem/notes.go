@@ -25,7 +25,7 @@ func KeyNotExported() Problem {
 
 var noteRules = []rule{
 	{condition: fault.ConditionProjectUpdated, status: isUnknown, lasts: fault.WatchPatience, severity: Note,
-		remedy: "If the command that began the update was interrupted, finish the update", command: "deploy NAME --unattended"},
+		remedy: "If the command that began the update was interrupted, finish the update", command: "deploy NAME --resume"},
 	{condition: fault.ConditionImagesCurrent, reason: fault.ReasonNewerImages, severity: Note, remedy: "Update the project", command: "deploy NAME --pull --rollback-on-failure"},
 	{condition: fault.ConditionImagesCurrent, reason: fault.ReasonImagesSkipped, severity: Note,
 		remedy: "Wait for corrected images, or try these again", command: "deploy NAME --pull --retry --rollback-on-failure"},

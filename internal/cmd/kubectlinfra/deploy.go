@@ -23,9 +23,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
-// defaultWatch is the value of --rollback-on-failure without a duration.
-const defaultWatch = 2 * time.Minute
-
 // deployOptions contains the flags of `kubectl infra deploy`.
 type deployOptions struct {
 	// createOptions has the flags that describe the guest.
@@ -67,6 +64,8 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 				return &exit{code: interrupted, err: errors.New("interrupted: a build stops, but whatever else has begun continues; to follow it, run the command again")}
 			case err != nil && ctx.Err() != nil:
 				return fmt.Errorf("the project was not ready after %s; to keep waiting, run the command again: %w", o.timeout, err)
+			case err != nil && o.rollout.ResumeOnly && r.mayResumeLater(err):
+				return &exit{code: temporaryFailure, err: err}
 			}
 			return err
 		},
@@ -80,13 +79,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringArrayVar(&o.skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
 	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, including those of base images, and pin the images that it now names. "+
 		"With NAME, and without a Compose file in the current directory, this uses the deployed project, and builds nothing.")
-	flags.BoolVar(&o.rollout.Retry, "retry", false, "With --pull, also use the images of an update that was rolled back.")
-	flags.DurationVar(&o.rollout.Watch, "rollback-on-failure", 0, "Watch an update for this long after its migrations. If it fails, "+
-		"return to the project that ran before, with the present data, and exit with 1.")
-	flags.Lookup("rollback-on-failure").NoOptDefVal = defaultWatch.String()
-	flags.BoolVar(&o.rollout.Unattended, "unattended", false, "Update only the images of the deployed project, as a timer should. This implies --pull, "+
-		"--rollback-on-failure and --yes, reads no Compose file, and skips a project that is unhealthy, stopped or moving.")
-	flags.BoolVar(&o.rollout.SkipBackup, "skip-backup", false, "Update the project without taking a backup first.")
+	o.addRolloutFlags(flags)
 	flags.BoolVar(&o.build, "build", false, "Build every service that has a build, even if its image names a registry.")
 	flags.BoolVar(&o.rollback, "rollback", false, "Return to the last project that worked, with its images.")
 	o.addPlacementFlags(flags)
@@ -108,7 +101,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
 	isDuration := func(arg string) bool { _, err := time.ParseDuration(arg); return err == nil }
 	switch {
-	case o.rollout.Watch == defaultWatch && slices.ContainsFunc(args, isDuration):
+	case o.rollout.Watch > 0 && o.rollout.StartTimeout == 0 && slices.ContainsFunc(args, isDuration):
 		return usage(cmd, "an argument in %q is a duration: write it as in --rollback-on-failure=5m", args)
 	case len(args) > 1:
 		return usage(cmd, "specify at most one name, got %q: name files with -f", args)
@@ -119,43 +112,12 @@ func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
 	case len(args) == 1:
 		o.Name = args[0]
 	}
-	for _, name := range []string{"pull", "build", "from", "skip-mount", "rollback-on-failure", "unattended"} {
+	for _, name := range []string{"pull", "build", "from", "skip-mount", "rollback-on-failure", "unattended", "resume"} {
 		if o.rollback && cmd.Flags().Changed(name) {
 			return usage(cmd, "--rollback cannot be combined with --%s", name)
 		}
 	}
 	return cmp.Or(o.checkTimeout(cmd), o.completeRollout(cmd))
-}
-
-// completeRollout checks the flags of an update, and applies those that --unattended implies.
-func (o *deployOptions) completeRollout(cmd *cobra.Command) error {
-	r := &o.rollout
-	if cmd.Flags().Changed("rollback-on-failure") && r.Watch <= 0 {
-		return usage(cmd, "--rollback-on-failure must be positive, got %s", r.Watch)
-	}
-	for _, name := range []string{"file", "cpu", "memory", "storage", "image", "bidder", "architecture", "isolation", "port", "max-backup-size"} {
-		if r.Unattended && cmd.Flags().Changed(name) {
-			return usage(cmd, "--unattended changes only images, so it cannot be combined with --%s", name)
-		}
-	}
-	if r.Unattended {
-		o.pull, o.yes, r.Watch = true, true, cmp.Or(r.Watch, defaultWatch)
-	}
-	if r.Kind, r.Pull = project.Deploy, o.pull; o.rollback {
-		r.Kind = project.Rollback
-	}
-	if !cmd.Flags().Changed("timeout") {
-		o.timeout += r.Watch
-	}
-	switch {
-	case r.Unattended && o.Name == "":
-		return usage(cmd, "--unattended reads no Compose file: specify the project's name")
-	case r.Retry && !o.pull:
-		return usage(cmd, "--retry requires --pull")
-	case r.Watch >= o.timeout:
-		return usage(cmd, "--timeout is %s, which leaves no time for a rollback after a watch of %s: raise it", o.timeout, r.Watch)
-	}
-	return nil
 }
 
 // deployRun is one run of `kubectl infra deploy`.
@@ -184,6 +146,8 @@ type deployRun struct {
 	// backupToRestore is the backup from before the update that a rollback undoes, or "".
 	backupToRestore string
 	losesVariables  bool
+	// disturbed is true if a service that the user has stopped prevents a verdict.
+	disturbed bool
 }
 
 func (r *deployRun) run(ctx context.Context) error {

@@ -111,6 +111,7 @@ func (r *deployRun) explain(ctx context.Context, err error) error {
 	} else if !answered {
 		return err
 	}
+	r.disturbed = failure.Disturbed
 	var masked strings.Builder
 	mask := redact.NewWriter(&masked, compose.Values(r.update.Secret))
 	if r.stored.Secret != nil {

@@ -109,6 +109,9 @@ type Request struct {
 	// StartTimeout replaces DefaultStartTimeout in a watched update, unless it is 0.
 	StartTimeout time.Duration `json:"startTimeout,omitempty"`
 
+	// HostFree is the number of bytes that the guest's host has free at least, or nil. A pull or a build ends before it has used them.
+	HostFree *int64 `json:"hostFree,omitempty"`
+
 	Images  []string `json:"images,omitempty"`
 	Context string   `json:"context,omitempty"`
 	Buckets []string `json:"buckets,omitempty"`
@@ -159,6 +162,8 @@ type Result struct {
 	Images   []string              `json:"images,omitempty"`
 	Indexes  []int                 `json:"indexes,omitempty"`
 	Report   *projectreport.Report `json:"report,omitempty"`
+	// Disturbed is true if Watch was Interrupted because the user has stopped a service.
+	Disturbed bool `json:"disturbed,omitempty"`
 	// CanRollBack is true if Expect has found another revision that has worked, or Unbuilt has found any.
 	CanRollBack bool `json:"canRollBack,omitempty"`
 }

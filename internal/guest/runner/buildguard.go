@@ -20,12 +20,15 @@ const (
 	cacheShare = 5
 	// A build leaves one part in reserveShare of the disk to the services, and at least minReserve bytes.
 	reserveShare, minReserve = 20, 256 << 20
+	// minHostRoom lets a step finish that writes nothing itself, although the services do.
+	minHostRoom = 64 << 20
 	// guardInterval is short, because a build can write a gigabyte in a second.
 	guardInterval = 50 * time.Millisecond
 )
 
 var (
 	errNoSpace  = errors.New("the guest has too little disk space: deploy with a larger --storage")
+	errHostFull = errors.New("the host has too little disk space, and a full disk would pause all its guests: free some space there")
 	errNoMemory = errors.New("the guest has too little memory: deploy with a larger --memory")
 )
 
@@ -59,17 +62,56 @@ func (r *Runner) guarded(ctx context.Context, step func(context.Context) error) 
 		return err
 	}
 	kills := r.memoryKills()
+	err := supervise(ctx, step, func() error {
+		for _, pid := range r.docker.BuildProcesses() {
+			_ = os.WriteFile("/proc/"+pid+"/oom_score_adj", []byte("1000"), 0) // The process may have exited.
+		}
+		switch {
+		case r.fenced():
+			return errFenced
+		case !r.fits(0):
+			return errNoSpace
+		}
+		return nil
+	})
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, errNoSpace) || diskFull(err):
+		_ = r.docker.PruneBuildCache(context.WithoutCancel(ctx), 0) // The next build tries again.
+		return errNoSpace
+	case r.memoryKills() != kills:
+		return errNoMemory
+	}
+	return err
+}
+
+// spareHost ends a step before it has filled the host's disk, which the guest cannot see. The host's free bytes may be nil.
+// A quarter of them remains for the services of all guests.
+func (r *Runner) spareHost(ctx context.Context, hostFree *int64, step func(context.Context) error) error {
+	if hostFree == nil {
+		return step(ctx)
+	}
+	before, _ := r.space()
+	room := max(*hostFree/4*3, minHostRoom)
+	return supervise(ctx, step, func() error {
+		if free, _ := r.space(); before-free > room {
+			return errHostFull
+		}
+		return nil
+	})
+}
+
+// supervise runs a step, and ends it with the first error of a check.
+func supervise(ctx context.Context, step func(context.Context) error, check func() error) error {
 	running, stop := context.WithCancelCause(ctx)
 	var guard sync.WaitGroup
+	defer guard.Wait()
+	defer stop(nil)
 	guard.Go(func() {
 		for tick := time.Tick(guardInterval); running.Err() == nil; {
-			for _, pid := range r.docker.BuildProcesses() {
-				_ = os.WriteFile("/proc/"+pid+"/oom_score_adj", []byte("1000"), 0) // The process may have exited.
-			}
-			if r.fenced() {
-				stop(errFenced)
-			} else if !r.fits(0) {
-				stop(errNoSpace)
+			if err := check(); err != nil {
+				stop(err)
 			}
 			select {
 			case <-tick:
@@ -77,19 +119,10 @@ func (r *Runner) guarded(ctx context.Context, step func(context.Context) error) 
 			}
 		}
 	})
-	err, cause := step(running), context.Cause(running)
-	stop(nil)
-	guard.Wait()
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(cause, errNoSpace) || diskFull(err):
-		_ = r.docker.PruneBuildCache(context.WithoutCancel(ctx), 0) // The next build tries again.
-		return errNoSpace
-	case r.memoryKills() != kills:
-		return errNoMemory
+	if err := step(running); err != nil {
+		return cmp.Or(context.Cause(running), err)
 	}
-	return cmp.Or(cause, err)
+	return nil
 }
 
 // memoryKills returns a value that changes whenever the kernel kills a process of the guest for lack of memory.

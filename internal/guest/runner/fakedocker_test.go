@@ -284,6 +284,7 @@ func (d *fakeDocker) Image(_ context.Context, name string) (image docker.Image, 
 
 func (d *fakeDocker) Pull(ctx context.Context, name, _ string, auth docker.Auth) (digest string, err error) {
 	if name == "hangs:1" {
+		d.g.filled.Add(1 << 30)
 		<-ctx.Done()
 	}
 	err = d.call(true, func() (err error) {

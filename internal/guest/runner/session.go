@@ -113,17 +113,7 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 	case project.Preview:
 		result.Plan, err = s.preview(ctx, q.Secret, log)
 	case project.Stage:
-		s.forgetExpired()
-		stage := func(ctx context.Context) (err error) {
-			result.Plan, err = s.stageFor(ctx, q, log)
-			return err
-		}
-		if q.Unattended { // A full disk would stop the services, and prevent a rollback.
-			err = s.guarded(ctx, stage)
-		} else {
-			err = stage(ctx)
-		}
-		s.notePull(ctx, q, err)
+		result.Plan, err = s.stageGuarded(ctx, q, log)
 	case project.Expect:
 		return s.expect(ctx, q)
 	case project.Await:
@@ -139,11 +129,27 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 		result.Indexes, err = s.synchronize(ctx, q)
 	case project.BuildImages:
 		defer s.endBuild()
-		err = s.build(ctx, q, log)
+		err = s.spareHost(ctx, q.HostFree, func(ctx context.Context) error { return s.build(ctx, q, log) })
 	default:
 		err = fmt.Errorf("the runner does not know the operation %q: upgrade the installation", q.Operation)
 	}
 	return result, err
+}
+
+func (s *session) stageGuarded(ctx context.Context, q *project.Request, log io.Writer) (plan *project.Plan, _ error) {
+	s.forgetExpired()
+	stage := func(ctx context.Context) (err error) {
+		plan, err = s.stageFor(ctx, q, log)
+		return err
+	}
+	err := s.spareHost(ctx, q.HostFree, func(ctx context.Context) error {
+		if q.Unattended { // A full disk would stop the services, and prevent a rollback.
+			return s.guarded(ctx, stage)
+		}
+		return stage(ctx)
+	})
+	s.notePull(ctx, q, err)
+	return plan, err
 }
 
 func (s *session) expect(ctx context.Context, q *project.Request) (result project.Result, _ error) {

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"path"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -138,4 +140,44 @@ func TestPeriodicCheckAsksDockerOnlyAfterAChange(t *testing.T) {
 		change()
 		g.requireRed("docker.service is not running")
 	}
+}
+
+func TestRegistryNamesTheImageOfOnePlatform(t *testing.T) {
+	t.Parallel()
+	const manifestType, indexType = "application/vnd.oci.image.manifest.v1+json", "application/vnd.oci.image.index.v1+json"
+	digestOf := func(content string) string { return "sha256:" + project.Digest([]byte(content)) }
+	manifests := map[string]string{}
+	var entries []string
+	for _, architecture := range []string{"s390x", runtime.GOARCH} {
+		manifest := fmt.Sprintf(`{"config": {"digest": %q}}`, digestOf(architecture))
+		manifests[digestOf(manifest)] = manifest
+		entries = append(entries, fmt.Sprintf(`{"mediaType": %q, "digest": %q, "size": %d, "platform": {"os": "linux", "architecture": %q}}`,
+			manifestType, digestOf(manifest), len(manifest), architecture))
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		kind, content := manifestType, manifests[path.Base(r.URL.Path)]
+		if content == "" {
+			kind, content = indexType, `{"manifests": [`+strings.Join(entries, ",")+`]}`
+		}
+		w.Header().Set("Content-Type", kind)
+		w.Header().Set("Docker-Content-Digest", digestOf(content))
+		fmt.Fprint(w, content)
+	}))
+	defer server.Close()
+	for platform, architecture := range map[string]string{"": runtime.GOARCH, "linux/s390x": "s390x"} {
+		id, err := identifyInRegistry(t.Context(), server.Listener.Addr().String()+"/app:1", platform, docker.Auth{})
+		require.NoError(t, err)
+		assert.Equal(t, digestOf(architecture), id)
+	}
+}
+
+func TestPullEndsBeforeItFillsTheHost(t *testing.T) {
+	g := deployed(t)
+	ask := g.connect()
+	stage := func(image string, hostFree int64) *project.Result {
+		return ask(project.Request{Operation: project.Stage, Kind: project.Pull, Secret: services("web: {image: '" + image + "'}").secret(), HostFree: &hostFree})
+	}
+	require.Equal(t, project.Succeeded, stage("app:1", 0).Outcome)
+	require.Equal(t, errHostFull.Error(), stage("hangs:1", 1<<30).Message)
+	require.True(t, g.pulls().Failed)
 }

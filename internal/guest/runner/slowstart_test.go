@@ -133,3 +133,22 @@ func TestDeployRecreatesAContainerThatKeepsCrashing(t *testing.T) {
 	g.deploy(application("app:1", succeeds, "first"), project.Succeeded)
 	require.Equal(t, db, g.container("db").ID)
 }
+
+func TestResumeFinishesAWatchAfterARebootWithoutAPull(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]rollout.State{"": rollout.Updated, exitsAtOnce: rollout.RolledBack} {
+		p := newPlugin(t, services(publishedWeb))
+		p.publish("app:1", "web", command)
+		p.dieAfter = 14
+		p.night(rollout.Starting)
+		p.reboot()
+		p.push("app:1")
+		p.downloads = 0
+		for _, want := range []rollout.State{want, rollout.Unchanged} {
+			state, err := p.roll(p.rollout.Deployed, rollout.Options{Kind: project.Pull, Unattended: true, ResumeOnly: true})
+			require.Equal(t, want, state, err)
+		}
+		require.Zero(t, p.downloads)
+		p.requireGreen()
+	}
+}

@@ -51,7 +51,7 @@ func (s *session) watch(ctx context.Context, secret project.SecretID, log io.Wri
 			return s.endWatch(secret, &u, log), nil
 		case a.Phase != phaseDone:
 		case u.isDisturbedBy(v):
-			return project.Result{Outcome: project.Interrupted, Message: "the update cannot be judged, because " + join(v.stopped)}, nil
+			return project.Result{Outcome: project.Interrupted, Disturbed: true, Message: "the update cannot be judged, because " + join(v.stopped)}, nil
 		case v.state == revisionFailed && w.mayMigrate():
 			announce()
 		case v.state == revisionFailed:

@@ -46,7 +46,7 @@ var projectRules = []Rule{{
 }, {
 	When: When{Condition: ConditionProjectUpdated, Status: isUnknown}, Owner: check,
 	Group: ConditionProjectUpdated, Problem: Problem{
-		After: WatchPatience, Severity: Warning, Names: ReasonUpdateUnconfirmed, Command: "deploy NAME --unattended",
+		After: WatchPatience, Severity: Warning, Names: ReasonUpdateUnconfirmed, Command: "deploy NAME --resume",
 		Remedy: "Unless the command that began the update still runs, finish the update",
 	},
 }, {
