@@ -29,11 +29,17 @@ func (m *ownMachine) runTimer(t testing.TB) (string, error) {
 	return string(output), err
 }
 
+// migrateSlowly is an entry point that never works again if its migration is interrupted.
+const migrateSlowly = `test $1 = -migrate || test -e /named/migrated && exec $0 "$@"
+	test -e /named/migrating && exit 9
+	touch /named/migrating; sleep 180; touch /named/migrated; exec $0 "$@"`
+
 func TestNights(t *testing.T) {
 	t.Parallel()
 	m := newOwnMachine(t, testpds.StartDev(t, testpds.Options{}), "")
 	p := newProjectIn(t, m.world)
-	p.deploy(t, "--port=http=80", "--registry-auth=auth.json")
+	firstBackup := regexp.MustCompile(`Backed up as (\w+)`).FindStringSubmatch(p.deploy(t, "--port=http=80", "--registry-auth=auth.json"))
+	require.NotNil(t, firstBackup)
 	m.infra(t, "expose", "80", "--host", projectHost, "--public")
 	p.awaitGuest(t)
 	p.client = startClient(t, p.world, projectPassword)
@@ -46,11 +52,14 @@ func TestNights(t *testing.T) {
 		output, status, build string
 	}{
 		{"no change", func() {}, false, false, "miniflux unchanged", "^Nothing needs", "first"},
-		{"a good image", func() { p.registry.pushMiniflux(t, "good") }, false, true, "miniflux updated", "^Nothing needs", "good"},
+		{"a migration of three minutes in the entry point", func() {
+			p.registry.pushMiniflux(t, "good", "sh", "-c", migrateSlowly)
+		}, false, true, "may be migrating.*miniflux updated", "^Nothing needs", "good"},
+		{"another platform", func() { p.registry.pushOtherPlatform(t) }, false, false, "miniflux unchanged", "^Nothing needs", "good"},
 		{"a crash after 45 seconds", func() {
 			p.registry.pushMiniflux(t, "crashing", "sh", "-c", `test $1 = -migrate && exec $0 $1; trap exit TERM; $0 "$@" & sleep 45 & wait $!; echo out of luck; exit 7`)
 		}, true, true, "out of luck.*was rolled back.*restore miniflux .*--from", crashed + ".*1 problem", "good"},
-		{"no change again", func() {}, false, false, "--retry.*miniflux unchanged", crashed + ".*1 problem", "good"},
+		{"another platform of the rejected image", func() { p.registry.pushOtherPlatform(t) }, false, false, "--retry.*miniflux unchanged", crashed + ".*1 problem", "good"},
 		{"a database that refuses its data", func() {
 			p.registry.pushPostgreSQL(t, "next", "sh", "-c", "echo database files are incompatible with server; exit 1")
 		}, true, true, "files are incompatible.*was rolled back", "UpdateRolledBack.*the service db .*1 problem", "good"},
@@ -74,6 +83,14 @@ func TestNights(t *testing.T) {
 	require.Regexp(t, "(?s)out of luck.*files are incompatible", journal)
 	require.NotContains(t, journal, projectPassword)
 
+	p.registry.pushMiniflux(t, "never deployed")
+	p.restoreEmptyDatabase(t, firstBackup[1])
+	require.Equal(t, "corrected first", p.in(t, "miniflux", "echo $BUILD")+" "+p.in(t, "db", "echo $BUILD"))
+	p.registry.pushMiniflux(t, "corrected")
+	output, err := m.runTimer(t)
+	require.NoError(t, err)
+	require.Regexp(t, "(?s)images of db were rolled back.*miniflux unchanged", output)
+
 	p.requireNoMigration(t, "restart", "stop", "start miniflux", "run --rm -T miniflux test migrate", "stop", "up -d")
 
 	override, err := os.ReadFile(filepath.Join(p.dir, "compose.override.yaml"))
@@ -82,6 +99,15 @@ func TestNights(t *testing.T) {
 	p.deploy(t)
 	require.Contains(t, p.Do(t, "", "infra", "compose", p.name, "up", "-d").Err, "would run the migration migrate again")
 	p.requireNoMigration(t, "restart", "stop", "start", "run --rm -T --no-deps miniflux test migrate", "up -d db")
+}
+
+// restoreEmptyDatabase restores a backup from before the client's first write.
+func (p *project) restoreEmptyDatabase(t *testing.T, backup string) {
+	old := p.guest.UID
+	p.infra(t, "restore", "--from", backup)
+	p.awaitGuest(t)
+	p.client.discardAfter(old, span{})
+	p.client.verify(t, p.guest.UID)
 }
 
 // requireNoMigration runs commands of Compose. They must restart the database, but neither run the migration nor recreate a container.

@@ -4,6 +4,7 @@ package services
 
 import (
 	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -68,18 +69,21 @@ type registry struct {
 	address string
 	// layer is the only layer of every image.
 	layer descriptor
+	// manifests has the last image of each repository.
+	manifests map[string]descriptor
 }
 
 type descriptor struct {
-	MediaType string `json:"mediaType"`
-	Digest    string `json:"digest"`
-	Size      int    `json:"size"`
+	MediaType string            `json:"mediaType"`
+	Digest    string            `json:"digest"`
+	Size      int               `json:"size"`
+	Platform  map[string]string `json:"platform,omitempty"`
 }
 
 func startRegistry(t testing.TB, w *world) *registry {
 	address, err := testport.Free()
 	require.NoError(t, err)
-	r, dir := &registry{address: address}, t.TempDir()
+	r, dir := &registry{address: address, manifests: map[string]descriptor{}}, t.TempDir()
 	hash, err := bcrypt.GenerateFromPassword([]byte(registryPassword), bcrypt.MinCost)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(dir+"/users", fmt.Appendf(nil, "%s:%s\n", registryUser, hash), 0o600))
@@ -129,10 +133,29 @@ func (r *registry) push(t testing.TB, name, tag string, settings map[string]any)
 	})
 	require.NoError(t, err)
 	r.send(t, http.MethodPut, "/v2/"+name+"/manifests/"+tag, manifestType, manifest)
+	r.manifests[name] = describe(manifestType, manifest)
+}
+
+// pushOtherPlatform moves the tag of Miniflux to an index with the same image for this machine, and a new one for s390x.
+func (r *registry) pushOtherPlatform(t testing.TB) {
+	const indexType = "application/vnd.oci.image.index.v1+json"
+	own := r.manifests["miniflux"]
+	r.push(t, "miniflux", "other", map[string]any{"Env": []string{"BUILD=" + rand.Text()}})
+	other := r.manifests["miniflux"]
+	r.manifests["miniflux"] = own
+	own.Platform = map[string]string{"os": "linux", "architecture": runtime.GOARCH}
+	other.Platform = map[string]string{"os": "linux", "architecture": "s390x"}
+	index, err := json.Marshal(map[string]any{"schemaVersion": 2, "mediaType": indexType, "manifests": []descriptor{other, own}})
+	require.NoError(t, err)
+	r.send(t, http.MethodPut, "/v2/miniflux/manifests/2", indexType, index)
+}
+
+func describe(mediaType string, content []byte) descriptor {
+	return descriptor{MediaType: mediaType, Digest: fmt.Sprintf("sha256:%x", sha256.Sum256(content)), Size: len(content)}
 }
 
 func (r *registry) upload(t testing.TB, name, mediaType string, content []byte) descriptor {
-	d := descriptor{MediaType: mediaType, Digest: fmt.Sprintf("sha256:%x", sha256.Sum256(content)), Size: len(content)}
+	d := describe(mediaType, content)
 	location := r.send(t, http.MethodPost, "/v2/"+name+"/blobs/uploads/", "", nil)
 	r.send(t, http.MethodPut, strings.TrimPrefix(location, "http://"+r.address)+"&digest="+d.Digest, "application/octet-stream", content)
 	return d
