@@ -56,6 +56,8 @@ type Notifier struct {
 	notify, ping delivery
 	// stored is this process's part of status.notified.
 	stored []v1alpha1.NotifiedProblem
+	// resumed is true once the state of an earlier process has been read.
+	resumed bool
 }
 
 // New returns a Notifier. It does not read the files with the URLs, whose absence must not stop the controllers.
@@ -104,9 +106,6 @@ func (n *Notifier) Run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	if n.config.Receivers.URLFile != "" {
-		n.resume(n.workspace().Repos)
-	}
 	for {
 		n.check(ctx, n.workspace())
 		select {
@@ -135,8 +134,9 @@ func (n *Notifier) check(ctx context.Context, w *problem.Workspace) {
 	problems := problem.List(w, now)
 	setGauge(problems)
 	if to.URLFile != "" {
+		n.resume(w.Repos)
 		n.sendDue(ctx, w, problems, now)
-		n.store(ctx, w.Repos)
+		n.store(ctx, w.Repos, nil)
 	}
 	if to.PingURLFile != "" && n.ping.due(now) && n.canRead(ctx, w) {
 		n.ping.record(ctx, to.ping(ctx), now, pingInterval)
@@ -163,6 +163,8 @@ func (n *Notifier) sendDue(ctx context.Context, w *problem.Workspace, problems [
 	if n.notify.failure != "" {
 		heading += " Earlier messages could not be delivered."
 	}
+	// The process can end as soon as the message has arrived, and the next one must then report the end of its problems.
+	n.store(ctx, w.Repos, news.appeared)
 	err := to.send(ctx, compose(heading, news, to.Format))
 	if err == nil {
 		n.schedule.sent(news, now)
