@@ -78,7 +78,9 @@ func (c *Client) pipe(ctx context.Context, abort context.CancelCauseFunc, comman
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &exit) && exit.Signal() != "":
+	case errors.As(err, &exit) && exit.Signal() == string(ssh.SIGTERM): // The agent reports this for every command that its shutdown ends.
+		return fmt.Errorf("%w: the command was ended by the signal TERM, probably because the guest was shutting down or restarting", ErrRefused)
+	case exit != nil && exit.Signal() != "":
 		return fmt.Errorf("%w: the command was ended by the signal %.16s", ErrRefused, oneLine(exit.Signal()))
 	case exit != nil:
 		return fmt.Errorf("%w: %s", ErrRefused, oneLine(message.kept.String()))

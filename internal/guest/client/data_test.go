@@ -89,3 +89,19 @@ func TestDataReportsWhyTheStreamEnded(t *testing.T) {
 		t.Error("the read succeeded after the guest had crashed")
 	}
 }
+
+func TestDataNamesAShutdownOfTheGuest(t *testing.T) {
+	t.Parallel()
+	g := testguest.Start(t, nil)
+	stream, err := g.Dial(t).Data(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := transfer.New(stream).FenceState(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	g.Stop()
+	if _, err := io.ReadAll(stream); err == nil || !strings.Contains(err.Error(), "shutting down") {
+		t.Errorf("the read returned %v, want an error that names the shutdown", err)
+	}
+}
