@@ -80,6 +80,9 @@ func (s Subject) slowStart(cc *v1alpha1.ComputeContract, now time.Time) *Problem
 	if checks == nil || checks.Status != isUnknown || cc.Status.HeldAt == nil {
 		return nil
 	}
+	if compute.AwaitsRestart(cc) { // No check runs. RecordsWritable or PowerApplied says why the restart is late.
+		return nil
+	}
 	start := latest(cc.Status.HeldAt.Time, checks.LastTransitionTime.Time)
 	due := start.Add(installPatience)
 	if done := compute.Condition(cc, v1alpha1.ConditionConfigured, isTrue); done != nil {

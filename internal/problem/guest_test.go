@@ -230,3 +230,20 @@ func TestOnlyDeployCanWriteAProjectsSecret(t *testing.T) {
 	}
 	require.Equal(t, []string{"deploy", "db"}, only(t, w, now).Command)
 }
+
+func TestRestartThatHasNotBegunIsNoSlowStart(t *testing.T) {
+	for name, sent := range map[string]*v1alpha1.AwardPower{"in the spec": nil, "in the attempt": {RestartToken: "again"}} {
+		w, _, cc := runningGuest()
+		cc.Spec.RestartToken = "again"
+		addCheck(cc)
+		cc.Status.Attempt = &v1alpha1.ContractAttempt{Power: sent}
+		cc.Status.Conditions = []metav1.Condition{
+			{Type: v1alpha1.ConditionHealthy, Status: isUnknown, LastTransitionTime: ago(2 * time.Hour)},
+			{Type: v1alpha1.ConditionRecordsWritable, Status: isFalse, Reason: v1alpha1.ReasonRepoUnavailable},
+		}
+		if sent != nil {
+			cc.Status.Conditions = append(cc.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionPowerApplied, Status: isFalse, Reason: v1alpha1.ReasonPowerPending})
+		}
+		require.Equal(t, v1alpha1.ReasonRepoUnavailable, only(t, w, now).Reason, name)
+	}
+}

@@ -5,7 +5,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -26,7 +25,7 @@ type plan struct {
 // planFor returns nil if the guest's services are not expected to run.
 func planFor(c *v1alpha1.ComputeContract) *plan {
 	withheld := compute.MayBeFenced(c) || compute.Role(c) == v1alpha1.DataStandby
-	if withheld || compute.StoppedOrStopping(c) || awaitsRestart(c) {
+	if withheld || compute.StoppedOrStopping(c) || compute.AwaitsRestart(c) {
 		return nil
 	}
 	p := &plan{uid: c.UID, digest: compute.ChecksDigest(&c.Spec), endpoint: c.Status.Endpoint, checks: c.Spec.Checks, ports: routePorts(c)}
@@ -35,15 +34,6 @@ func planFor(c *v1alpha1.ComputeContract) *plan {
 		p.maxPause = c.Spec.Data.MaxPause()
 	}
 	return p
-}
-
-// awaitsRestart reports whether a check could still reach the processes from before a requested restart.
-func awaitsRestart(c *v1alpha1.ComputeContract) bool {
-	if health := compute.Health(c); health != nil && health.Status != metav1.ConditionUnknown {
-		return false // A restart changes the digest, so the pending request is about something else.
-	}
-	sent := ptr.Deref(c.Status.Attempt.Power, v1alpha1.AwardPower{})
-	return sent.RestartToken != c.Spec.Power().RestartToken || compute.Reason(c, v1alpha1.ConditionPowerApplied) == v1alpha1.ReasonPowerPending
 }
 
 // routePorts returns the ports that should be open by now.

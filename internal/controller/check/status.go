@@ -43,8 +43,12 @@ func reportInterruption(c *v1alpha1.ComputeContract) {
 		meta.RemoveStatusCondition(&c.Status.Conditions, v1alpha1.ConditionRoutesOpen)
 		c.Status.ClosedPorts, c.Status.TLSOnlyPorts = nil, nil
 	}
+	message := "the checks start when the guest runs again"
+	if compute.AwaitsRestart(c) && !compute.StoppedOrStopping(c) {
+		message = "the checks start when the host has restarted the guest"
+	}
 	if len(c.Spec.Checks) > 0 {
-		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, "the checks start when the guest runs again")
+		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, message)
 	}
 }
 

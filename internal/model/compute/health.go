@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -34,6 +35,18 @@ func Health(c *v1alpha1.ComputeContract) *metav1.Condition {
 	return &metav1.Condition{
 		Type: v1alpha1.ConditionHealthy, Status: metav1.ConditionUnknown, Reason: v1alpha1.ReasonChecksPending, Message: "the checks have not run yet",
 	}
+}
+
+// AwaitsRestart reports whether a check could still reach the processes from before a requested restart.
+func AwaitsRestart(c *v1alpha1.ComputeContract) bool {
+	if c.Status.Attempt == nil {
+		return false
+	}
+	if health := Health(c); health != nil && health.Status != metav1.ConditionUnknown {
+		return false // A restart changes the digest, so the pending request is about something else.
+	}
+	sent := ptr.Deref(c.Status.Attempt.Power, v1alpha1.AwardPower{})
+	return sent.RestartToken != c.Spec.Power().RestartToken || Reason(c, v1alpha1.ConditionPowerApplied) == v1alpha1.ReasonPowerPending
 }
 
 // transferReasons are the reasons for which BackedUp or Restored is False although nothing has failed.
