@@ -82,6 +82,9 @@ func (c *Client) ChangeContracts(ctx context.Context, t Target, change *Contract
 			}
 			return err
 		}
+		if err := c.checkPowerChange(ctx, d, change.Edit, changed); err != nil {
+			return err
+		}
 		if err := change.Confirm(ctx, d, changed); err != nil {
 			return err
 		}

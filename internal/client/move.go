@@ -70,6 +70,9 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 	edited := p.spec.DeepCopy()
 	edited.BidderDIDs = []string{host}
 	if !there && !slices.Equal(p.spec.BidderDIDs, edited.BidderDIDs) {
+		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
+			return nil, err
+		}
 		if err := c.checkOwnDisk(ctx, edited, p.dataToMove(), o); err != nil {
 			return nil, err
 		}
@@ -135,7 +138,7 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 			progress, err = s.steer(ctx, p, progress)
 		}
 		progress.ready = progress.ready || !o.Wait && s.instructed != ""
-		return progress, err
+		return p.withOutage(progress), err
 	})
 	result.Completed = result.Completed && o.Wait
 	if err == nil || errors.Is(err, errReverted) || errors.Is(err, errNoSuchBackup) || IsAbsent(err) {
@@ -233,7 +236,7 @@ func abortOf(p, before *guestPair) (Progress, error) {
 	case p.next != nil && compute.Data(p.next).Finished && !compute.Silent(p.next):
 		return Progress{Obstacle: "the new guest may still serve until its host confirms its end; --force continues without that"}, nil
 	case p.next != nil || old.Spec.DataRole == v1alpha1.DataFenced:
-		return Progress{Step: "Stopping the new guest"}, nil
+		return p.withOutage(Progress{Step: "Stopping the new guest"}), nil
 	case compute.Data(old).FinalBackup == "" && !compute.MayBeFenced(old):
 		return Progress{ready: true}, nil
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -52,10 +53,10 @@ func Restart(_ *Deployment, c *v1alpha1.Contract) map[string]string {
 
 // AwaitPower waits until a ComputeContract reports that a power request is applied. The host may
 // add a message, for example to report that it had to cut the power. AwaitPower then calls warn
-// with that message.
+// with that message. It also warns if the request cannot reach the host.
 func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.AwardPower, warn func(string)) error {
 	waiting := "no controller has responded; check that infra-controller is running"
-	var warned string
+	var warned, outage string
 	err := poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		switch {
@@ -67,6 +68,11 @@ func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.Awar
 			return false, fmt.Errorf("its guest has ended: %s", printable.Line(cc.Status.Message))
 		case cc.Spec.Power() != want:
 			return false, nil
+		}
+		previous := outage
+		outage = recordsObstacle(cc)
+		if outage != "" && outage != previous {
+			warn(outage)
 		}
 		applied := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionPowerApplied)
 		switch {
@@ -92,7 +98,7 @@ func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.Awar
 		return applied.Status == metav1.ConditionTrue, nil
 	})
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("timed out: %s", waiting)
+		return fmt.Errorf("timed out: %s", cmp.Or(outage, waiting))
 	}
 	return err
 }

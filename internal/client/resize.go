@@ -71,6 +71,9 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *Data
 		if err := cmp.Or(err, p.requireReplace(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
+		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
+			return nil, err
+		}
 		if err := o.confirm(ctx, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+p.unchecked()); err != nil {
 			return nil, err
 		}

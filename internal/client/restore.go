@@ -187,6 +187,9 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 		edited.Data.From, edited.Data.RestoreToken = r.Value(), rand.Text()
 	}
 	if !started && p.running() && compute.Claimed(p.current) {
+		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
+			return nil, err
+		}
 		if err := c.checkOwnDisk(ctx, edited, r.Backup.Size, o); err != nil {
 			return nil, err
 		}

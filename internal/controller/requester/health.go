@@ -86,7 +86,7 @@ func (d *decider) reportHealth() {
 	case apierrors.IsTooManyRequests(d.WriteErr):
 		reason, why = v1alpha1.ReasonRepoRateLimited, "is rate-limited; the requester retries when the limit resets"
 	case d.WriteErr != nil:
-		reason, why = v1alpha1.ReasonRepoUnavailable, "is unavailable; check its conditions and the requester's log"
+		reason, why = v1alpha1.ReasonRepoUnavailable, "is unavailable; check its PDS, its conditions and the requester's log"
 	default:
 		d.recovered(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRecordsWritable)
 		return

@@ -1,0 +1,105 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Every request to a host is a record of the requester's account, even if the Infra is private and the host is the
+// same machine. The server accepts a change of a private Infra without the PDS, but that change then has no effect.
+
+// outageProbeTimeout is how long a PDS that has failed may take to show that it is back.
+const outageProbeTimeout = 3 * time.Second
+
+// recordsObstacle says why the records of a ComputeContract cannot be written, or returns "". The contract may be nil.
+func recordsObstacle(cc *v1alpha1.ComputeContract) string {
+	failure := compute.Condition(cc, v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse)
+	if failure == nil {
+		return ""
+	}
+	return "the requester " + printable.Line(failure.Message)
+}
+
+// outageReported reports whether an AtprotoRepo or one of its ComputeContracts has noticed an outage. It ignores what it cannot read.
+func (c *Client) outageReported(ctx context.Context, name string) bool {
+	repo, err := c.repo(ctx, name)
+	if err == nil && meta.IsStatusConditionFalse(repo.Status.Conditions, v1alpha1.ConditionReachable) {
+		return true
+	}
+	contracts, err := c.API.ComputeContracts().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	return err == nil && slices.ContainsFunc(contracts.Items, func(cc v1alpha1.ComputeContract) bool {
+		unavailable := compute.Reason(&cc, v1alpha1.ConditionRecordsWritable) == v1alpha1.ReasonRepoUnavailable
+		return unavailable && cc.Status.Attempt != nil && cc.Status.Attempt.Repo == name
+	})
+}
+
+// checkAccount returns an error if a request to a guest's host is known to be impossible now. The guest may be nil.
+func (c *Client) checkAccount(ctx context.Context, guest *v1alpha1.ComputeContract) error {
+	if guest == nil || guest.Status.Attempt == nil {
+		return nil
+	}
+	repo := guest.Status.Attempt.Repo
+	if !c.outageReported(ctx, repo) {
+		return nil
+	}
+	// The conditions describe the last call to the PDS, which can be old. A consistent list makes a new one.
+	ctx, cancel := context.WithTimeout(ctx, outageProbeTimeout)
+	defer cancel()
+	_, err := c.API.Infras().List(ctx, metav1.ListOptions{Limit: 1})
+	if !IsOutage(err) {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed, because the PDS of AtprotoRepo %q is unavailable, and every request to a host requires it: "+
+		"see kubectl infra status, and try again later", repo)
+}
+
+// checkPowerChange is like checkAccount, for the contracts whose guests an edit starts, stops or restarts.
+func (c *Client) checkPowerChange(ctx context.Context, d *Deployment, edit ContractEdit, contracts []string) error {
+	for _, name := range contracts {
+		fields := edit(d, d.Declared(name))
+		restarts := fields["restartToken"] != ""
+		state := v1alpha1.PowerState(fields["powerState"])
+		if !restarts && state == "" {
+			continue
+		}
+		p, err := c.pair(ctx, DeclaredGuest{d, name})
+		if err != nil || !p.running() { // The edit does not require access to ComputeContracts.
+			continue
+		}
+		stops := state == v1alpha1.PowerStopped
+		if !restarts && stops == compute.Stopped(p.current) { // The edit only withdraws a pending request.
+			continue
+		}
+		if err := c.checkAccount(ctx, p.current); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveUnderWay reports whether a contract has a replacement, other than one that cannot get a guest until an outage has ended.
+func (p *guestPair) moveUnderWay() bool {
+	return p.next != nil && (view.GuestExists(p.next) || recordsObstacle(p.next) == "")
+}
+
+// withOutage replaces the progress of a replacement if that waits for the PDS.
+func (p *guestPair) withOutage(progress Progress) Progress {
+	if progress.ready || progress.blocked || progress.Bytes > 0 || p.moveUnderWay() {
+		return progress
+	}
+	if obstacle := recordsObstacle(cmp.Or(p.next, p.current)); obstacle != "" {
+		return Progress{Obstacle: obstacle}
+	}
+	return progress
+}

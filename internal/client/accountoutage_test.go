@@ -1,0 +1,152 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// outageWorld is an API server with one running guest. It counts changes, but does not store them.
+type outageWorld struct {
+	*guestPair
+	client  *Client
+	options *DataOptions
+	// down is the state of the PDS, and reported is what the AtprotoRepo says about it.
+	down, reported atomic.Bool
+	changes        atomic.Int32
+}
+
+func newOutageWorld(t *testing.T) *outageWorld {
+	w := &outageWorld{guestPair: movingPair()}
+	w.spec.Replace = v1alpha1.ReplaceOnChange
+	w.current.UID = "current"
+	w.current.Status.Attempt = &v1alpha1.ContractAttempt{Repo: "main"}
+	w.Deployment.Status.Requests = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "current", UID: "current"}}
+	w.Deployment.Spec.Backups = []v1alpha1.ContractBackup{{Contract: "db"}}
+	w.current.Status.HeldAt.Time = time.Now()
+	w.down.Store(true)
+	w.reported.Store(true)
+	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			w.changes.Add(1)
+		}
+		repo := &v1alpha1.AtprotoRepo{}
+		if w.reported.Load() {
+			repo.Status.Conditions = failing(v1alpha1.ConditionReachable, "Unavailable")
+		}
+		objects := map[string]any{"shop": manifestOf(w.Deployment), "current": w.current, "main": repo}
+		objects["computecontracts"] = &v1alpha1.ComputeContractList{Items: []v1alpha1.ComputeContract{*w.current, *w.next}}
+		if !w.down.Load() {
+			objects["infras"] = &v1alpha1.InfraList{}
+		}
+		object, found := objects[path.Base(r.URL.Path)]
+		if !found {
+			out.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		out.Header().Set("Content-Type", "application/json")
+		assert.NoError(t, json.NewEncoder(out).Encode(object))
+	}))
+	t.Cleanup(server.Close)
+	var err error
+	w.client, err = New(&rest.Config{Host: server.URL, QPS: -1})
+	require.NoError(t, err)
+	w.options = &DataOptions{Contracts: w.client, Confirm: func(context.Context, string) error { return nil }, Warn: func(string) {}}
+	return w
+}
+
+func (w *outageWorld) change(ctx context.Context, edit ContractEdit) (any, error) {
+	return w.client.ChangeContracts(ctx, w.Deployment.Target, &ContractChange{
+		Edit: edit, All: true, Confirm: func(context.Context, *Deployment, []string) error { return nil },
+	})
+}
+
+func TestKnownOutageOfThePDSRefusesChanges(t *testing.T) {
+	ctx := t.Context()
+	larger := Size{ComputeResources: v1alpha1.ComputeResources{Memory: new(resource.MustParse("2Gi"))}}
+	for name, run := range map[string]func(*outageWorld) (any, error){
+		"restore": func(w *outageWorld) (any, error) { return w.client.Restore(ctx, w.DeclaredGuest, "none", w.options) },
+		"resize":  func(w *outageWorld) (any, error) { return w.client.Resize(ctx, w.DeclaredGuest, larger, w.options) },
+		"move":    func(w *outageWorld) (any, error) { return w.client.Move(ctx, w.DeclaredGuest, "did:plc:b", w.options) },
+		"restart": func(w *outageWorld) (any, error) { return w.change(ctx, Restart) },
+		"stop":    func(w *outageWorld) (any, error) { return w.change(ctx, Stop) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newOutageWorld(t)
+			_, err := run(w)
+			require.ErrorContains(t, err, `nothing was changed, because the PDS of AtprotoRepo "main" is unavailable`)
+			require.Zero(t, w.changes.Load())
+
+			w.down.Store(false)
+			_, err = run(w)
+			require.NoError(t, err, "the condition is outdated")
+		})
+	}
+}
+
+func TestPendingStopCanBeWithdrawnWithoutThePDS(t *testing.T) {
+	w := newOutageWorld(t)
+	w.spec.PowerState = v1alpha1.PowerStopped
+	_, err := w.change(t.Context(), Start)
+	require.NoError(t, err)
+}
+
+func TestWaitsNameThePDS(t *testing.T) {
+	w := newOutageWorld(t)
+	w.current.Spec.RestartToken = "again"
+	w.current.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
+	w.current.Status.Conditions[0].Message = "cannot reach the PDS"
+	for name, await := range map[string]func(context.Context, func(string)) error{
+		"power": func(ctx context.Context, show func(string)) error {
+			return w.client.AwaitPower(ctx, "current", w.current.Spec.Power(), show)
+		},
+		"replacement": func(ctx context.Context, show func(string)) error {
+			o := &DataOptions{Contracts: w.client, Wait: true, Report: func(p Progress) { show(p.Obstacle) }}
+			return w.client.awaitReplacement(ctx, w.guestPair, &DataResult{Deployment: w.Deployment}, o, func(p *guestPair) (Progress, error) {
+				return replacementOf(p, func(*v1alpha1.ComputeContract) bool { return false })
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			defer cancel()
+			var shown string
+			require.Error(t, await(ctx, func(message string) {
+				shown = message
+				cancel()
+			}))
+			require.Contains(t, shown, "the PDS")
+		})
+	}
+}
+
+func TestOutageThatOnlyAnotherGuestHasNoticedIsKnown(t *testing.T) {
+	w := newOutageWorld(t)
+	w.reported.Store(false)
+	w.next.Status.Attempt = w.current.Status.Attempt
+	w.next.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
+	_, err := w.change(t.Context(), Restart)
+	require.ErrorContains(t, err, "nothing was changed")
+}
+
+func TestMoveThatWaitsForThePDSIsNotUnderWay(t *testing.T) {
+	p := movingPair()
+	p.next.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
+	require.True(t, p.moveUnderWay(), "the new guest exists")
+	p.next.Status.Receipt = nil
+	require.False(t, p.moveUnderWay())
+	p.next.Status.Conditions = nil
+	require.True(t, p.moveUnderWay())
+}
