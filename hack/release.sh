@@ -77,7 +77,7 @@ END
   other=arm64
   [ "$arch" = amd64 ] || other=amd64
   GOFLAGS='' GOOS=linux GOARCH=$other go build -trimpath -buildvcs=false -ldflags "-s -w" -o "$work/$server/infra-guest-$other" ./cmd/infra-guest
-  install -m 644 -t "$work/$server" "${licenses[@]}" artifacts/package/infra-{apiserver.service,update@.service,update@.timer}
+  install -m 644 -t "$work/$server" "${licenses[@]}" artifacts/package/infra-{apiserver.service,update@.service,update@.timer,update-resume@.service}
   install -t "$work/$server" artifacts/package/kubectl_complete-infra
   cp -r "$work/completions" "$work/$server"
   archive "$server" "$server.tar.gz"

@@ -24,6 +24,12 @@ healthy() {
   for i in $(seq 10); do infra-apiserver standalone status >status && return; cat status; sleep 10; done
   return 1
 }
+recorded() {
+  for i in $(seq 40); do
+    [ "$(kubectl-infra delete web --dry-run 2>&1 | grep -c 'disable --now infra-update@web.timer')" = $1 ] && return; sleep 3
+  done
+  return 1
+}
 check() {
   for i in $(seq 100); do redis 'GET key' | grep -q kept && return; sleep 3; done
   return 1
@@ -53,6 +59,7 @@ for program in infra-apiserver kubectl-infra; do
 done
 [[ $(kubectl_complete-infra cre) = create* ]]
 [ -f /usr/lib/systemd/user/infra-apiserver.service ]
+[ -f /usr/lib/systemd/user/infra-update-resume@.service ]
 [ -z "$(systemctl list-timers --all --no-legend 'infra-update@*')" ]
 systemctl enable --now infra-update@blog.timer
 systemctl list-timers | grep infra-update@blog.service
@@ -62,6 +69,10 @@ journalctl -u infra-update@blog | grep 'the project blog has not been deployed'
 healthy
 grep 'Warning: the last run of infra-update@blog.service has failed' status
 kubectl-infra create web --timeout=20m
+systemctl enable --now infra-update@web.timer
+recorded 1
+systemctl disable --now infra-update@web.timer
+recorded 0
 guest 'set -e; systemctl enable --now docker; [ $(docker info --format {{.Driver}}) = overlay2 ]
   docker run -d --name redis --restart always --cpus 0.5 --memory 200m --ulimit nofile=900000 --ulimit memlock=-1 -v data:/data -p 6379:6379 redis:8 \
     redis-server --save 3600 1 --protected-mode no
@@ -95,6 +106,9 @@ echo all checks passed
 systemctl start infra-apiserver
 check
 healthy
+# The enabled timer has looked for an interrupted update, and the disabled one has not.
+for i in $(seq 40); do journalctl -b -u infra-update-resume@blog | grep 'the last update was not confirmed' && break; [ $i -lt 40 ]; sleep 3; done
+if systemctl is-active infra-update-resume@web; then exit 1; fi
 # A process in the guests' common cgroup stands in for other guests, so the guest runs short below its own limit.
 guests=/sys/fs/cgroup/infra-container
 service=$(systemctl show --property=MainPID infra-apiserver)

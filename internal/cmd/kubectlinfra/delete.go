@@ -82,6 +82,7 @@ func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, p
 		if x.Whole() {
 			fmt.Fprintf(o.Out, "%s deleted%s\n", x.Deployment.Target, o.dryRun.suffix())
 			o.reportKeptSecret(x.Deployment)
+			printRemainingTimer(o.Err, x.Deployment)
 			continue
 		}
 		for _, name := range x.Contracts {

@@ -119,6 +119,7 @@ func (o *recoverOptions) run(ctx context.Context, f *factory) error {
 	if advice := plan.KeyAdvice(ctx, prompt.IsTerminal(o.rawOut)); advice != "" { // Keys must not reach a log.
 		fmt.Fprintf(o.hints(), "\n%s\n", advice)
 	}
+	printMachineSettings(o.Out, plan)
 	if len(missing) > 0 {
 		return fmt.Errorf("these guests are not back:\n  %s", strings.Join(missing, "\n  "))
 	}
