@@ -141,7 +141,7 @@ func (r *Runner) buildOne(ctx context.Context, b *project.Build, q *project.Requ
 	}
 	dir := r.run("build")   // It is in memory, because it has the secrets.
 	defer os.RemoveAll(dir) //nolint:errcheck // the next build replaces it
-	args, err := r.buildArguments(b, dir, q.Secret.Credentials)
+	args, err := r.buildArguments(b, dir, r.withoutRefusedLogins(ctx, q.Secret.Credentials, b.Bases))
 	if err != nil {
 		return "", err
 	}

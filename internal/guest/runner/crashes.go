@@ -75,9 +75,9 @@ func (w *world) crashingServices() (names []string) {
 // isFallenBystander reports whether a container without a restart policy is down after its first crash, although the
 // watched update has not changed its service. The runner starts it again, as a rollback would.
 func (w *world) isFallenBystander(c *docker.Container) bool {
-	last, crashed := w.crashes[c.ID]
+	isDown := c.State.Status == docker.Exited && c.State.ExitCode != 0 // The event of the crash can arrive later.
 	s := w.service(c.Service())
-	if !crashed || last.Repeated || !c.Idle() || c.OneOff() || s == nil || s.migration {
+	if !isDown || w.crashes[c.ID].Repeated || c.OneOff() || s == nil || s.migration {
 		return false
 	}
 	return w.update.State == projectreport.Watching && !w.update.tests(s.name)

@@ -2,12 +2,14 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
@@ -44,6 +46,25 @@ func (r *Runner) resolveBases(ctx context.Context, b *project.Build, q *project.
 		}
 	}
 	return digests
+}
+
+// withoutRefusedLogins removes the logins with which a registry refuses a public base image. The builder would not try again without them.
+func (r *Runner) withoutRefusedLogins(ctx context.Context, credentials []byte, bases []string) []byte {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	for _, base := range bases {
+		login := authFor(credentials, base)
+		if login == (docker.Auth{}) {
+			continue
+		}
+		if _, err := r.resolve(ctx, base, login); !errors.Is(err, errVanished) {
+			continue
+		}
+		if _, err := r.resolve(ctx, base, docker.Auth{}); err == nil {
+			credentials = withoutLogin(credentials, base)
+		}
+	}
+	return credentials
 }
 
 // movedBases names the base images whose tags have moved between the builds of two revisions.

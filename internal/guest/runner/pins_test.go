@@ -147,6 +147,9 @@ func TestExpiredLoginDoesNotStopThePullOfAPublicImage(t *testing.T) {
 	require.Equal(t, 1, strings.Count(text(g.run("log")), "--registry-auth"))
 	require.NoError(t, g.ProtectImages(t.Context()))
 	require.NoDirExists(t, g.state(imagesDir), "the images count as vanished")
+
+	require.JSONEq(t, "{}", string(g.withoutRefusedLogins(t.Context(), secret.Credentials, []string{"app:1"})))
+	require.Equal(t, secret.Credentials, g.withoutRefusedLogins(t.Context(), secret.Credentials, []string{"private:1"}))
 }
 
 func TestRejectionLastsIfOnlyDockerReachesTheRegistry(t *testing.T) {

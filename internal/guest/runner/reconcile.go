@@ -69,7 +69,8 @@ func (r *Runner) repair(ctx context.Context, w *world, a *attempt) {
 		a.RetryAt = w.now
 	}
 	for i := range w.containers {
-		if c := &w.containers[i]; w.isFallenBystander(c) && !w.mayBeStopped(c, a) {
+		c := &w.containers[i]
+		if _, crashed := w.crashes[c.ID]; crashed && w.isFallenBystander(c) && !w.mayBeStopped(c, a) {
 			_ = r.docker.Start(ctx, c.ID) // The verdict reports a container that stays down.
 		}
 	}

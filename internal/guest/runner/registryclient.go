@@ -39,6 +39,19 @@ func authFor(credentials []byte, image string) docker.Auth {
 	return docker.Auth{Username: login.Username, Password: login.Password, IdentityToken: login.IdentityToken}
 }
 
+// withoutLogin returns credentials without the one for an image's registry.
+func withoutLogin(credentials []byte, image string) []byte {
+	named, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return credentials
+	}
+	logins := decodeCredentials(credentials)
+	key, _ := logins.For(reference.Domain(named))
+	delete(logins.Auths, key)
+	rest, _ := json.Marshal(logins) //nolint:errchkjson // it has only strings
+	return rest
+}
+
 // withLogin sends a request with the login for an image's registry, and repeats a failed one without it. A registry refuses
 // an expired token even for a public image. If both requests fail, the first error counts.
 func withLogin(credentials []byte, image string, request func(docker.Auth) (string, error)) (string, error) {

@@ -95,6 +95,16 @@ func TestOneCrashOfAnUnchangedServiceUndoesNoUpdate(t *testing.T) {
 	}
 }
 
+func TestExitOfAnUnchangedServiceIsNoFailureBeforeItsEvent(t *testing.T) {
+	t.Parallel()
+	m := newWatch(0)
+	m.Phase, m.now = phaseDone, m.now.Add(90*time.Second)
+	m.apply("side", "exits")
+	m.timeline = timeline{Revision: m.id, Services: map[string]progress{"side": {PassedAt: m.CreatedAt}}}
+	m.extendTimeline([]routeAnswer{m.route})
+	require.Equal(t, revisionStarting, decide(&m.world, &m.attempt).state)
+}
+
 func TestCrashLoopOfAnUnchangedServiceFailsOnlyTheUpdate(t *testing.T) {
 	t.Parallel()
 	p := newPlugin(t, services(publishedWeb+`, side: {image: "app:2", restart: always}`))
