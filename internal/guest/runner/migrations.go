@@ -114,8 +114,13 @@ func concludeMigration(containers []docker.Container) migration {
 	return migration{State: migrationSucceeded}
 }
 
-func containersOf(s *service, all []docker.Container) []docker.Container {
-	return slices.DeleteFunc(slices.Clone(all), func(c docker.Container) bool { return c.OneOff() || c.Service() != s.name })
+func containersOf(s *service, all []docker.Container) (own []docker.Container) {
+	for i := range all {
+		if all[i].Service() == s.name && !all[i].OneOff() {
+			own = append(own, all[i])
+		}
+	}
+	return own
 }
 
 // migrates reports whether a migration runs as a service of its own, or in the entry point of another one.

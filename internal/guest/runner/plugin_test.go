@@ -19,7 +19,8 @@ import (
 
 var errPluginDied = errors.New("the plugin has died")
 
-// pluginModel connects the real rollout to a guestModel. A second passes whenever its session waits.
+// pluginModel connects the real rollout to a guestModel. A second passes whenever its session waits, and several
+// pass once the start is over.
 type pluginModel struct {
 	*guestModel
 	// file is the deployed project, and pulled counts the pulls.
@@ -87,8 +88,11 @@ func (p *pluginModel) roll(wanted project.Secret, o rollout.Options) (rollout.St
 	began := p.now
 	p.sleep = func(context.Context, time.Duration) error {
 		require.Less(p.t, p.now.Sub(began), time.Hour, "the rollout does not end:\n%s", &p.output)
-		if p.now.Sub(began) > 6*time.Minute { // Only the start timeout takes that long.
+		switch waited := p.now.Sub(began); {
+		case waited > 6*time.Minute: // Only the start timeout takes that long.
 			p.now = p.now.Add(9 * time.Second)
+		case waited > 70*time.Second:
+			p.now = p.now.Add(3 * time.Second)
 		}
 		p.tick()
 		return p.live()

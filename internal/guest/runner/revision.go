@@ -204,7 +204,7 @@ func (v *revision) declaredMounts(s *service) (mounts []mount) {
 	return mounts
 }
 
-// loadLock adds the volumes that the images declare. The script wrote the lock as YAML, which includes JSON.
+// loadLock adds the volumes that the images declare. The script wrote the lock as YAML, which is slower to parse than JSON.
 func (v *revision) loadLock() error {
 	content, err := os.ReadFile(v.file("lock.yaml"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -212,8 +212,12 @@ func (v *revision) loadLock() error {
 	} else if err != nil {
 		return err
 	}
+	unmarshal := yaml.Unmarshal
+	if json.Valid(content) {
+		unmarshal = json.Unmarshal
+	}
 	var l lock
-	if err := yaml.Unmarshal(content, &l); err != nil {
+	if err := unmarshal(content, &l); err != nil {
 		return fmt.Errorf("%s is damaged: %w", v.file("lock.yaml"), err)
 	}
 	for _, s := range v.services {

@@ -71,13 +71,14 @@ func TestStartEndsAfterTheTypedDuration(t *testing.T) {
 
 // crashOnce lets a service crash at a time, unless it has no running container then.
 func (p *pluginModel) crashOnce(service string, at time.Time) {
+	crashed := false
 	p.before = func() {
 		c := p.container(service)
 		if c.program == exitsAtOnce {
 			c.program = ""
 		}
-		if p.now.Equal(at) {
-			c.program = exitsAtOnce
+		if !crashed && !p.now.Before(at) {
+			c.program, crashed = exitsAtOnce, true
 		}
 	}
 }
