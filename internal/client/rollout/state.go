@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"slices"
+
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
@@ -36,6 +38,11 @@ const (
 	RolledBack     State = "RolledBack"
 	RollbackFailed State = "RollbackFailed"
 )
+
+// IsResult reports whether a rollout has come to its end.
+func (s State) IsResult() bool {
+	return slices.Contains([]State{Unchanged, Updated, Unhealthy, Failed, RolledBack, RollbackFailed}, s)
+}
 
 // facts is what the steps have found so far.
 type facts struct {

@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
+	"socialweb.computer/infra-apiserver/internal/model/updatetimer"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
@@ -64,8 +65,8 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 				return &exit{code: interrupted, err: errors.New("interrupted: a build stops, but whatever else has begun continues; to follow it, run the command again")}
 			case err != nil && ctx.Err() != nil:
 				return fmt.Errorf("the project was not ready after %s; to keep waiting, run the command again: %w", o.timeout, err)
-			case err != nil && o.rollout.ResumeOnly && r.mayResumeLater(err):
-				return &exit{code: temporaryFailure, err: err}
+			case err != nil && r.isUndecided(err):
+				return &exit{code: updatetimer.ExitUndecided, err: err}
 			}
 			return err
 		},

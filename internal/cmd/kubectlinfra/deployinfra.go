@@ -184,7 +184,7 @@ func (r *deployRun) printOutcome(d *client.Deployment, sameProject, applied bool
 		outcome = "created"
 	case r.rollback:
 		outcome = "rolled back"
-	case r.rollout.ResumeOnly && applied:
+	case r.rollout.ResumeOnly && applied: // An earlier run has written the Secret.
 	case sameProject && applied:
 		outcome = "started"
 	case sameProject && equality.Semantic.DeepEqual(d.Spec.Contracts, r.before.Spec.Contracts):

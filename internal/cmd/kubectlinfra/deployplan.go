@@ -51,6 +51,8 @@ func describeChange(c project.Change) string {
 		reasons = append(reasons, "image "+c.OldImage+" -> "+c.NewImage)
 	case c.NewImage != "":
 		reasons = append(reasons, "image "+c.NewImage)
+	case c.Crashed:
+		reasons = append(reasons, "its container has crashed")
 	case c.Dependency != "":
 		reasons = append(reasons, "depends on "+c.Dependency)
 	}

@@ -3,6 +3,7 @@ package kubectlinfra
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -12,10 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/updatetimer"
 )
-
-// temporaryFailure is EX_TEMPFAIL of sysexits.h.
-const temporaryFailure = 75
 
 // defaultDurations is the value of --rollback-on-failure without a duration.
 const defaultDurations = "default"
@@ -115,11 +114,22 @@ func (o *deployOptions) checkUnattended(cmd *cobra.Command) error {
 	return nil
 }
 
-// mayResumeLater reports whether a run with --resume has ended without a result that another run could still find.
-func (r *deployRun) mayResumeLater(err error) bool {
+// isUndecided reports whether a run has ended without a result that --resume could still find, and its caller wants to know that.
+func (r *deployRun) isUndecided(err error) bool {
 	if r.update == nil {
-		return client.IsOutage(err)
+		return r.rollout.ResumeOnly && client.IsOutage(err)
 	}
-	state := r.update.Rollout.State
-	return !r.disturbed && state != rollout.RolledBack && state != rollout.RollbackFailed && state != rollout.Failed
+	resumes := os.Getenv(updatetimer.ResumesVariable) != "" && r.update.Rollout.Applied
+	if !r.rollout.ResumeOnly && !resumes {
+		return false
+	}
+	return !r.disturbed && !r.update.Rollout.State.IsResult()
+}
+
+// resumeAdvice says how to continue an interrupted update.
+func (r *deployRun) resumeAdvice() string {
+	if r.rollout.Watch > 0 && r.before != nil && !r.disturbed {
+		return "to finish the update, run: kubectl infra deploy " + r.args() + " --resume"
+	}
+	return "to find the result, run the command again"
 }

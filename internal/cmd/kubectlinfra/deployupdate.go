@@ -61,6 +61,10 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 	if err := r.log.Flush(); err != nil {
 		return err
 	}
+	if r.rollout.ResumeOnly && !r.update.Rollout.Applied {
+		_, err = fmt.Fprintf(r.Out, "%s has no unfinished update\n", wanted.Target)
+		return err
+	}
 	r.printOutcome(d, r.stored.Has(r.update.Secret), r.update.Rollout.Applied && r.update.Rollout.State != rollout.Unchanged)
 	g := client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}
 	for _, warning := range r.options.Contracts.PortWarnings(ctx, g, d.Spec.Routes...) {
@@ -107,7 +111,7 @@ func (r *deployRun) explain(ctx context.Context, err error) error {
 		err = fmt.Errorf("the update has failed, and was not rolled back: %w", err)
 	}
 	if errors.Is(err, client.ErrDisconnected) && r.update.Rollout.Applied {
-		return fmt.Errorf("%w; to find the result, run the command again", err)
+		return fmt.Errorf("%w; %s", err, r.resumeAdvice())
 	} else if !answered {
 		return err
 	}
@@ -142,7 +146,7 @@ func (r *deployRun) explain(ctx context.Context, err error) error {
 	case failure.Outcome == project.Failed:
 		return fmt.Errorf("the project does not work: %s\nTo see more, run: kubectl infra compose %s logs\n%s", message, r.args(), advice)
 	case failure.Outcome != project.NotDelivered:
-		return fmt.Errorf("%s; to find the result, run the command again", message)
+		return fmt.Errorf("%s; %s", message, r.resumeAdvice())
 	case r.stored.Infra != nil:
 		if problem := r.secretProblem(ctx, r.stored.Infra); problem != nil {
 			return problem

@@ -16,11 +16,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"socialweb.computer/infra-apiserver/internal/model/updatetimer"
 )
 
 const (
-	// exitUndecided is the exit code with which deploy reports that it cannot tell the result of an update yet.
-	exitUndecided = 75
 	// resumePatience covers the boot of all guests on a small machine.
 	resumePatience = time.Hour
 	resumeInterval = 15 * time.Second
@@ -120,7 +120,7 @@ func (u *updater) resume(ctx context.Context) error {
 
 func isUndecided(err error) bool {
 	exit, exited := errors.AsType[*exec.ExitError](err)
-	return exited && exit.ExitCode() == exitUndecided
+	return exited && exit.ExitCode() == updatetimer.ExitUndecided
 }
 
 // deploy runs the plugin once, when it is this project's turn.
@@ -132,6 +132,7 @@ func (u *updater) deploy(ctx context.Context, flags ...string) error {
 	defer lock.Close() //nolint:errcheck // the file is empty
 	args := append([]string{"deploy", "--unattended", "--kubeconfig=" + u.config.path(adminKubeconfig), u.name}, flags...)
 	deploy := exec.CommandContext(ctx, u.plugin, args...) //nolint:gosec // the user chooses the project
+	deploy.Env = append(deploy.Environ(), updatetimer.ResumesVariable+"=1")
 	deploy.Stdout, deploy.Stderr = u.out, u.messages
 	deploy.Cancel = func() error { return deploy.Process.Signal(os.Interrupt) }
 	return deploy.Run()

@@ -41,6 +41,11 @@ func mayBeBooting(c *v1alpha1.ComputeContract, results []Result, requested bool)
 		slices.ContainsFunc(results, func(r Result) bool { return r.Gap == ConnectionLost || r.Gap == MonitorStarted && !requested })
 }
 
+// updateFails reports whether the runner has already given an update all the time that it gets to start.
+func updateFails(results []Result) bool {
+	return slices.ContainsFunc(results, func(r Result) bool { return r.Project != nil && r.Project.UpdateFails })
+}
+
 // reportProject applies the report among the results of the checks. Until there is one, the stored conditions stay.
 func (r *Reconciler) reportProject(m *memory, c *v1alpha1.ComputeContract, results []Result) {
 	i := slices.IndexFunc(c.Spec.Checks, isProjectCheck)

@@ -68,7 +68,7 @@ func reportChecks(c *v1alpha1.ComputeContract, results []Result, requested bool)
 		setHealthy(c, metav1.ConditionTrue, v1alpha1.ReasonChecksPassed, "")
 		c.Status.UnhealthySince = nil
 	case message == "":
-	case starting && !requested, mayBeBooting(c, results, requested):
+	case (starting && !requested || mayBeBooting(c, results, requested)) && !updateFails(results):
 		setHealthy(c, metav1.ConditionUnknown, v1alpha1.ReasonChecksPending, message)
 	default:
 		setHealthy(c, metav1.ConditionFalse, v1alpha1.ReasonCheckFailed, message)

@@ -206,6 +206,8 @@ type Change struct {
 	Attributes []string `json:"attributes,omitempty"`
 	// Files lists the uploads that change, below Root.
 	Files []string `json:"files,omitempty"`
+	// Crashed is true if a crash of the container is the only reason for the change.
+	Crashed bool `json:"crashed,omitempty"`
 	// Dependency names a recreated service that is the only reason for the change.
 	Dependency string `json:"dependency,omitempty"`
 }

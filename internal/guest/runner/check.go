@@ -75,6 +75,8 @@ func (r *Runner) examine(ctx context.Context, revision string, report *projectre
 	}
 	v := decide(w, a)
 	if problems := slices.Concat(v.problems, v.stopped); len(problems) > 0 {
+		// A retry gives the services a new start, which must not hide the failure.
+		report.UpdateFails = w.update.isOpen() && (v.state == revisionFailed || !w.timeline.FailedAt.IsZero())
 		return nil, &checkError{join(problems), reported(problems)}
 	}
 	return slices.Concat(a.Warnings, w.endless(), r.registryWarnings(w.revision)), nil

@@ -83,17 +83,18 @@ func (w *world) isFallenBystander(c *docker.Container) bool {
 	return w.update.State == projectreport.Watching && !w.update.tests(s.name)
 }
 
-// stuckContainers returns the containers that keep crashing, or that are down after a crash. A file in such a container
-// can be the cause, such as a PID file after a power cut.
-func (w *world) stuckContainers() (ids []string) {
+// stuckContainers returns, by container ID, the services that keep crashing or are down after a crash. A file in such a
+// container can be the cause, such as a PID file after a power cut.
+func (w *world) stuckContainers() map[string]string {
+	stuck := map[string]string{}
 	for _, s := range w.services {
 		for _, c := range containersOf(s, w.containers) {
 			last, crashed := w.crashes[c.ID]
 			isDown := c.State.Status == docker.Exited || c.State.Status == docker.Restarting
 			if crashed && !s.migration && (isDown && c.State.ExitCode != 0 || last.Repeated && w.mayCrashAgain(&c)) {
-				ids = append(ids, c.ID)
+				stuck[c.ID] = s.name
 			}
 		}
 	}
-	return ids
+	return stuck
 }

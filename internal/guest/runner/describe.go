@@ -19,6 +19,8 @@ type facts struct {
 	uploads map[string]uploadState
 	// hasData says for the name of an abandoned place whether a service has written to it.
 	hasData map[string]bool
+	// stuck names the services whose containers the update recreates because they have crashed.
+	stuck []string
 }
 
 // describe returns the plan for the update from one revision to another, or why the update is impossible.
@@ -132,8 +134,11 @@ func compare(old, v *revision, before, s *service, f facts) project.Change {
 			c.Files = append(c.Files, u.path)
 		}
 	}
-	if c.NewImage != "" || len(c.Variables)+len(c.Attributes)+len(c.Files) > 0 {
+	switch {
+	case c.NewImage != "" || len(c.Variables)+len(c.Attributes)+len(c.Files) > 0:
 		c.Action = project.Recreate
+	case slices.Contains(f.stuck, s.name):
+		c.Action, c.Crashed = project.Recreate, true
 	}
 	return c
 }

@@ -106,6 +106,8 @@ func (w *world) judgeContainer(s *service, c *docker.Container) (severity, proje
 		return failed, projectreport.Finished
 	case status == docker.Exited:
 		return works, ""
+	case status == docker.Restarting && c.RestartCount <= 1 && c.State.ExitCode != 0:
+		return failing, projectreport.Crashed
 	case status == docker.Restarting:
 		return failing, projectreport.Restarting
 	case status == docker.Created:

@@ -62,8 +62,8 @@ func (r *Runner) showWait(ctx context.Context, w *world, a *attempt, problems []
 		if slices.Contains(explained, problem.Cause) && a.LogsShownAt[problem.Service].IsZero() {
 			r.showLogs(ctx, w, a, []finding{problem}, log)
 		}
-		runs := problem.Cause == projectreport.Unhealthy || problem.Cause == projectreport.PortSilent
-		if _, passed := w.timeline.lastPass(); runs && !passed && w.update.startTimeout() > patience {
+		slow := problem.Cause == projectreport.Unhealthy || problem.Cause == projectreport.PortSilent || !w.timeline.lastMigration("").IsZero()
+		if _, passed := w.timeline.lastPass(); slow && !passed && w.update.startTimeout() > patience {
 			show(fmt.Sprintf("A service that keeps running may be migrating its data, so it has %s to start", w.update.startTimeout()))
 		}
 	}

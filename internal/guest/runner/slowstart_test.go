@@ -1,6 +1,8 @@
 package runner
 
 import (
+	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,7 +52,7 @@ func TestOtherServicesMayFailUntilTheMigrationHasEnded(t *testing.T) {
 				p.container("other").program = c.failure
 			}
 		}
-		p.night(rollout.Updated)
+		require.Contains(t, p.night(rollout.Updated), "migrat")
 	}
 }
 
@@ -128,6 +130,7 @@ func TestInterruptedWatchHasTheSameVerdict(t *testing.T) {
 	p.pass(2)
 	p.requireRed("port 80")
 	require.Equal(t, projectreport.Watching, p.report().Update)
+	require.True(t, p.report().UpdateFails)
 	require.NotContains(t, []string{p.revisionOf(good), p.revisionOf(stable)}, p.revisionOf(active))
 	p.night(rollout.RolledBack)
 }
@@ -141,6 +144,9 @@ func TestDeployRecreatesAContainerThatKeepsCrashing(t *testing.T) {
 	require.Equal(t, project.Failed, g.settle().Outcome)
 	g.pass(3)
 	db := g.container("db").ID
+	plan, err := g.preview(t.Context(), application("app:1", succeeds, "first").secret(), io.Discard)
+	require.NoError(t, err)
+	require.Contains(t, plan.Changes, project.Change{Service: "web", Action: project.Recreate, Crashed: true})
 	g.deploy(application("app:1", succeeds, "first"), project.Succeeded)
 	require.Equal(t, db, g.container("db").ID)
 }
@@ -161,5 +167,15 @@ func TestResumeFinishesAWatchAfterARebootWithoutAPull(t *testing.T) {
 		}
 		require.Zero(t, p.downloads)
 		p.requireGreen()
+	}
+}
+
+func TestWatchSaysIfItNoticesOnlyCrashes(t *testing.T) {
+	t.Parallel()
+	for file, warns := range map[string]bool{publishedWeb: true, checkedWeb: false} {
+		p := newPlugin(t, services(file))
+		p.before = func() { p.rollout.Routes = nil }
+		p.push("app:1")
+		require.Equal(t, warns, strings.Contains(p.night(rollout.Updated), "notices only crashes"))
 	}
 }

@@ -61,7 +61,7 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 	if err != nil {
 		return nil, err
 	}
-	plan, err := r.plan(ctx, v)
+	plan, err := r.plan(ctx, v, q.Kind)
 	if err != nil || v.id == r.revisionOf(active) && !rebuilt {
 		return plan, err
 	}
@@ -99,7 +99,7 @@ func (r *Runner) preview(ctx context.Context, secret project.Secret, log io.Writ
 		return nil, err
 	}
 	defer discard()
-	return r.plan(ctx, v)
+	return r.plan(ctx, v, project.Deploy)
 }
 
 // open returns an archive's revision with the pins that it inherits. A new one is in a temporary directory.
@@ -203,7 +203,7 @@ func (r *Runner) writeLock(ctx context.Context, v *revision) error {
 }
 
 // plan compares a revision with the active one.
-func (r *Runner) plan(ctx context.Context, v *revision) (*project.Plan, error) {
+func (r *Runner) plan(ctx context.Context, v *revision, kind project.Kind) (*project.Plan, error) {
 	old, err := r.linked(active)
 	if err != nil {
 		return nil, err
@@ -214,6 +214,13 @@ func (r *Runner) plan(ctx context.Context, v *revision) (*project.Plan, error) {
 	f := facts{uploads: map[string]uploadState{}, hasData: map[string]bool{}}
 	if f.volumes, err = r.docker.Volumes(ctx); err != nil {
 		return nil, err
+	}
+	if kind == project.Deploy || kind == project.Rollback {
+		w, err := r.look(ctx, false)
+		if err != nil {
+			return nil, err
+		}
+		f.stuck = slices.Collect(maps.Values(w.stuckContainers()))
 	}
 	for _, u := range v.uploads {
 		state, err := r.inspectUpload(old, v, u)

@@ -63,9 +63,9 @@ func (r *Runner) switchTo(ctx context.Context, a *attempt, log io.Writer) (warni
 	return warnings, err
 }
 
-// recreate replaces those of some containers that Compose has kept. Compose gives their volumes to the new ones.
-func (r *Runner) recreate(ctx context.Context, v *revision, ids []string, log io.Writer) error {
-	if len(ids) == 0 {
+// recreate replaces the stuck containers that Compose has kept. Compose gives their volumes to the new ones.
+func (r *Runner) recreate(ctx context.Context, v *revision, stuck map[string]string, log io.Writer) error {
+	if len(stuck) == 0 {
 		return nil
 	}
 	containers, err := r.docker.Containers(ctx, v.name)
@@ -74,7 +74,7 @@ func (r *Runner) recreate(ctx context.Context, v *revision, ids []string, log io
 	}
 	var names []string
 	for _, s := range v.services {
-		if slices.ContainsFunc(containersOf(s, containers), func(c docker.Container) bool { return slices.Contains(ids, c.ID) }) {
+		if slices.ContainsFunc(containersOf(s, containers), func(c docker.Container) bool { return stuck[c.ID] != "" }) {
 			fmt.Fprintf(log, "Recreating %s with its volumes, because its container has crashed\n", s.name)
 			names = append(names, s.name)
 		}

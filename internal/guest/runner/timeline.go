@@ -92,11 +92,14 @@ func (w *world) noteRoutes(answers []routeAnswer) {
 	w.timeline.Routes = routes
 }
 
-// silentPorts returns a finding for each port with a route that answers worse than before the update.
+// silentPorts returns a finding for each route that answers worse than before the update.
 func (w *world) silentPorts() (list []finding) {
 	for i := range w.timeline.Routes {
 		route := &w.timeline.Routes[i]
 		f := found("", failing, projectreport.PortSilent, route.Port)
+		if route.Status != 0 {
+			f.Other, f.Status = route.Host, route.Status
+		}
 		if !route.FailingSince.IsZero() && !slices.Contains(list, f) {
 			list = append(list, f)
 		}
@@ -117,9 +120,10 @@ func (w *world) migratesInEntryPoint(s *service) bool {
 	}
 	// A proxy answers with an error if its service is down.
 	closed := func(r routeProgress) bool { return r.PassedAt.IsZero() && r.Status == 0 && s.publishes(r.Port) }
-	checked := func(c docker.Container) bool { return c.State.Health.Status != "" }
-	return slices.ContainsFunc(w.timeline.Routes, closed) || p.PassedAt.IsZero() && slices.ContainsFunc(containersOf(s, w.containers), checked)
+	return slices.ContainsFunc(w.timeline.Routes, closed) || p.PassedAt.IsZero() && slices.ContainsFunc(containersOf(s, w.containers), hasHealthCheck)
 }
+
+func hasHealthCheck(c docker.Container) bool { return c.State.Health.Status != "" }
 
 func (t *timeline) lastStart() (at time.Time) {
 	for _, p := range t.Services {

@@ -31,6 +31,7 @@ func (s *session) watch(ctx context.Context, secret project.SecretID, log io.Wri
 	}
 	if started.Outcome == project.Succeeded && u.Kind != project.Revert {
 		fmt.Fprintln(log, "Watching the project until it has worked for", u.Watch)
+		s.warnOfBlindWatch(ctx, &u, log)
 	}
 	shown := map[string]bool{}
 	announce := sync.OnceFunc(func() { fmt.Fprintln(log, "Waiting for the end of a migration, which a rollback must not interrupt") })
@@ -62,6 +63,16 @@ func (s *session) watch(ctx context.Context, secret project.SecretID, log io.Wri
 		if err := s.sleep(ctx, watchInterval); err != nil {
 			return interrupted, err
 		}
+	}
+}
+
+// warnOfBlindWatch warns if nothing shows whether the services answer.
+func (r *Runner) warnOfBlindWatch(ctx context.Context, u *update, log io.Writer) {
+	if len(u.Answers) > 0 {
+		return
+	}
+	if w, err := r.look(ctx, false); err == nil && !slices.ContainsFunc(w.containers, hasHealthCheck) {
+		warn(log, []string{"the project has neither a route nor a healthcheck, so the watch notices only crashes"})
 	}
 }
 

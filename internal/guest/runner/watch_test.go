@@ -158,7 +158,7 @@ func TestServiceMayRestartUntilItsDatabaseAnswers(t *testing.T) {
 func TestRoutedPortMustAnswerAsBefore(t *testing.T) {
 	p := watchedApplication(t)
 	p.publish("app:1", "web", "404 shop")
-	require.Contains(t, p.night(rollout.RolledBack), "port 80")
+	require.Regexp(t, "port 80.*status 404 for shop", p.night(rollout.RolledBack))
 	p.container("web").program = "500"
 	p.publish("app:1", "web", "500")
 	p.night(rollout.Updated)

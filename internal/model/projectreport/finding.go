@@ -78,14 +78,20 @@ var sentences = map[Cause]string{
 type Finding struct {
 	Cause   Cause  `json:"cause"`
 	Service string `json:"service,omitempty"`
-	// Other is a second service, and Number is an exit code, a count or a port. The cause says which apply.
+	// Other is a second service or the host of a route, and Number is an exit code, a count or a port. The cause says which apply.
 	Other  string `json:"other,omitempty"`
 	Number int    `json:"number,omitempty"`
+	// Status is the HTTP status of a route, or 0 without a response.
+	Status int `json:"status,omitempty"`
 }
 
 func (f Finding) String() string {
 	fields := strings.NewReplacer("NAME", Names(f.Service), "OTHER", Names(f.Other), "NUMBER", strconv.Itoa(f.Number))
-	return fields.Replace(cmp.Or(sentences[f.Cause], sentences[Unknown]))
+	sentence := cmp.Or(sentences[f.Cause], sentences[Unknown])
+	if f.Status != 0 {
+		sentence += fmt.Sprintf(" (status %d for OTHER)", f.Status)
+	}
+	return fields.Replace(sentence)
 }
 
 // maxShown limits the items of a list in a message.

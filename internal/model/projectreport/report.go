@@ -16,6 +16,8 @@ type Report struct {
 	// Update is the state of the last update. After a rollback, Failure says why that update has failed.
 	Update  UpdateState `json:"update,omitempty"`
 	Failure Findings    `json:"failure,omitempty"`
+	// UpdateFails is true if an update that has not passed its watch has run out of time, so that the project is no longer starting.
+	UpdateFails bool `json:"updateFails,omitempty"`
 	// Backup is the ID of the backup from before a watched update.
 	Backup string `json:"backup,omitempty"`
 	// PullFailed is true if the last search for new images has failed.

@@ -34,3 +34,11 @@ func (m Manager) Command(verb, project string) string {
 	}
 	return program + " " + verb + " --now " + Unit(project)
 }
+
+// ExitUndecided is the exit code with which `deploy --resume` reports that it cannot tell the result of an update yet. It is
+// EX_TEMPFAIL of sysexits.h.
+const ExitUndecided = 75
+
+// ResumesVariable, if it is set, makes any interrupted update exit with ExitUndecided instead of 1, because its caller
+// resumes it. Earlier plugins ignore it.
+const ResumesVariable = "INFRA_UPDATE_RESUMES"

@@ -98,6 +98,9 @@ func upgrade(flag *pflag.Flag) {
 		}
 		signed := strings.Contains(strings.ToLower(flag.Usage), "negative")
 		flag.Value = &lenientValue{value, func(text string) (string, error) {
+			if text == flag.NoOptDefVal && text != "" { // It can be a word.
+				return text, nil
+			}
 			if rest, negative := strings.CutPrefix(text, "-"); negative && signed {
 				d, err := ParseDuration(rest)
 				return (-d).String(), err
