@@ -142,7 +142,7 @@ func (c *Client) updatableGuest(ctx context.Context, g DeclaredGuest) (*v1alpha1
 	switch conditions := g.Deployment.Status.Conditions; {
 	case meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionSecretsAgreed):
 		err = errors.New(g.Deployment.ConditionMessage(v1alpha1.ConditionSecretsAgreed))
-	case p.next != nil:
+	case p.moveUnderWay():
 		err = fmt.Errorf("%w: wait for the move, or run kubectl infra move %s --abort", ErrMoving, g.Deployment.Name)
 	case p.spec.PowerState == v1alpha1.PowerStopped:
 		err = fmt.Errorf("%s is %w: run kubectl infra start %[1]s", g.Deployment.Name, errStopped)
@@ -209,6 +209,9 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 	}
 	if p.running() && !fits(p.current) {
 		if err := cmp.Or(p.requireReplace(), p.checkHandover(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
+			return nil, err
+		}
+		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
 			return nil, err
 		}
 		if err := o.confirm(ctx, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {

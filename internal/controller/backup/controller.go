@@ -22,6 +22,7 @@ import (
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/updatetimer"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -152,11 +153,15 @@ func (c *Controller) Outdated(cc *v1alpha1.ComputeContract) {
 	c.reconciler.Outdated(Key{framework.WorkspaceOf(cc), cc.Name})
 }
 
-// infraChanged schedules a backup if an Infra's routes have changed, because only a backup can bring them back.
+// infraChanged schedules a backup if an Infra's routes or its timer have changed, because only a backup can bring them back.
 func (c *Controller) infraChanged(old, current any) {
 	was, _ := old.(*v1alpha1.Infra)
 	is, _ := current.(*v1alpha1.Infra)
-	if was == nil || is == nil || slices.EqualFunc(was.Spec.Routes, is.Spec.Routes, sameRoute) {
+	if was == nil || is == nil {
+		return
+	}
+	sameTimer := updatetimer.Of(was.Annotations) == updatetimer.Of(is.Annotations)
+	if sameTimer && slices.EqualFunc(was.Spec.Routes, is.Spec.Routes, sameRoute) {
 		return
 	}
 	for _, r := range is.Status.Requests {
