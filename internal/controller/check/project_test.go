@@ -93,7 +93,7 @@ func TestProjectIsStartingAfterAPowerCut(t *testing.T) {
 }
 
 func TestFailedUpdateIsNotStartingAfterARestart(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.stored.Spec.Checks[0].Exec.Command = []string{project.Program, "check"}
 		w.exitCode, w.project = 1, &projectreport.Report{Update: projectreport.Watching}
 		w.after(time.Minute, metav1.ConditionUnknown)

@@ -91,12 +91,8 @@ func (w *world) judge(s *service) (worst finding) {
 }
 
 func (w *world) judgeContainer(s *service, c *docker.Container) (severity, projectreport.Cause) {
-	const manyRestarts = 5
-	restarted := c.RestartCount > 0 && w.now.Sub(c.State.StartedAt) < crashMemory
-	crashedInWatch := w.update.tests(s.name) && w.mayCrashAgain(c)
-	keepsRestarting := restarted && c.RestartCount >= manyRestarts
-	switch status, health := c.State.Status, c.State.Health.Status; {
-	case crashedInWatch && !w.crashes[c.ID].Early && !keepsRestarting:
+	switch status := c.State.Status; {
+	case w.update.tests(s.name) && w.mayCrashAgain(c) && !w.crashes[c.ID].Early && !w.keepsRestarting(c):
 		return failed, projectreport.Crashed
 	case w.isFallenBystander(c):
 		return failing, projectreport.Exited
@@ -114,20 +110,35 @@ func (w *world) judgeContainer(s *service, c *docker.Container) (severity, proje
 		return failing, projectreport.NotStarted
 	case status != docker.Running:
 		return failing, projectreport.NotRunning
-	case keepsRestarting:
+	}
+	return w.judgeRunning(c)
+}
+
+func (w *world) judgeRunning(c *docker.Container) (severity, projectreport.Cause) {
+	switch health := c.State.Health.Status; {
+	case w.keepsRestarting(c):
 		return failing, projectreport.Restarting
 	case w.loops(c):
 		return failing, projectreport.CrashLoop
 	case health == docker.Unhealthy:
 		return failing, projectreport.Unhealthy
-	case restarted && crashedInWatch:
+	case w.hasJustRestarted(c) && w.update.isOpen() && w.mayCrashAgain(c):
 		return starting, projectreport.Crashed
 	case health == docker.Starting:
 		return starting, projectreport.NotHealthyYet
-	case restarted:
+	case w.hasJustRestarted(c):
 		return starting, projectreport.Restarted
 	}
 	return works, ""
+}
+
+func (w *world) hasJustRestarted(c *docker.Container) bool {
+	return c.RestartCount > 0 && w.now.Sub(c.State.StartedAt) < crashMemory
+}
+
+func (w *world) keepsRestarting(c *docker.Container) bool {
+	const manyRestarts = 5
+	return c.RestartCount >= manyRestarts && w.hasJustRestarted(c)
 }
 
 // detached returns the running containers that have joined the network of a container which has restarted since.
