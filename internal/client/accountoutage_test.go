@@ -46,7 +46,7 @@ func newOutageWorld(t *testing.T) *outageWorld {
 		if w.reported.Load() {
 			repo.Status.Conditions = failing(v1alpha1.ConditionReachable, "Unavailable")
 		}
-		objects := map[string]any{"shop": manifestOf(w.Deployment), "current": w.current, "main": repo}
+		objects := map[string]any{"shop": manifestOf(w.Deployment), "current": w.current, "next": w.next, "main": repo}
 		objects["computecontracts"] = &v1alpha1.ComputeContractList{Items: []v1alpha1.ComputeContract{*w.current, *w.next}}
 		if !w.down.Load() {
 			objects["infras"] = &v1alpha1.InfraList{}
@@ -82,6 +82,11 @@ func TestKnownOutageOfThePDSRefusesChanges(t *testing.T) {
 		"move":    func(w *outageWorld) (any, error) { return w.client.Move(ctx, w.DeclaredGuest, "did:plc:b", w.options) },
 		"restart": func(w *outageWorld) (any, error) { return w.change(ctx, Restart) },
 		"stop":    func(w *outageWorld) (any, error) { return w.change(ctx, Stop) },
+		"deploy": func(w *outageWorld) (any, error) {
+			edited := w.spec.DeepCopy()
+			edited.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
+			return w.client.Reshape(ctx, w.DeclaredGuest, edited, w.options)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newOutageWorld(t)
@@ -149,4 +154,14 @@ func TestMoveThatWaitsForThePDSIsNotUnderWay(t *testing.T) {
 	require.False(t, p.moveUnderWay())
 	p.next.Status.Conditions = nil
 	require.True(t, p.moveUnderWay())
+}
+
+func TestMoveThatWaitsForThePDSBlocksNoUpdate(t *testing.T) {
+	w := newOutageWorld(t)
+	w.Deployment.Status.Replacements = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "next", UID: "next"}}
+	w.next.Status.Receipt = nil
+	w.next.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
+	guest, err := w.client.CheckUpdate(t.Context(), w.DeclaredGuest)
+	require.NoError(t, err)
+	require.Equal(t, w.current.UID, guest.UID)
 }
