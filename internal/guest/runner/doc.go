@@ -19,5 +19,5 @@
 //	.state/good, previous  links to the last two revisions that have worked
 //	.state/stable          a link to the last revision that has worked for some time
 //	.state/mounts/KEY      the record of an upload
-//	.state/runner/         saved images, the results of builds, and the last answers of the registries
+//	.state/runner/         saved images, the results of builds, rejected images, used pull tokens, and the last answers of the registries
 package runner

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"slices"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -19,7 +20,10 @@ const (
 	// firstTokenFile is not part of the data. It has the token of the guest's first Secret. That token is not new, even if the
 	// restored data has never seen it.
 	firstTokenFile = "first-pull"
-	// inheritedFile is not part of the data either. It has a project.ImageRecord until the guest runs the deployed revision.
+	// usedTokensFile is part of the data. It lists the tokens of the last revisions that were active, so that an old Secret does not pull again.
+	usedTokensFile = "runner/tokens.json"
+	maxUsedTokens  = 1000
+	// inheritedFile is not part of the data. It has a project.ImageRecord until the guest runs the deployed revision.
 	inheritedFile = "inherited.json"
 )
 
@@ -95,10 +99,25 @@ func (f files) firstToken() string {
 	return string(token)
 }
 
+func (f files) usedTokens() []string {
+	tokens, _ := readJSON[[]string](f.state(usedTokensFile)) // The next update replaces a damaged file.
+	return tokens
+}
+
+// retireToken records the token of the revision that is being replaced.
+func (f files) retireToken() {
+	token, tokens := text(f.state(active, tokenFile)), f.usedTokens()
+	if token == "" || slices.Contains(tokens, token) {
+		return
+	}
+	tokens = append(tokens, token)
+	_ = f.writeJSON(f.state(usedTokensFile), tokens[max(len(tokens)-maxUsedTokens, 0):]) // A full disk must not prevent a rollback.
+}
+
 // inheritPins gives each image the pin that it had before, unless the user has asked for new ones.
 func (r *Runner) inheritPins(v *revision, log io.Writer) error {
 	token := text(v.file(tokenFile))
-	unknownToken := token != "" && token != text(r.state(active, tokenFile))
+	unknownToken := token != "" && token != text(r.state(active, tokenFile)) && !slices.Contains(r.usedTokens(), token)
 	if unknownToken && token != r.firstToken() {
 		return nil
 	}

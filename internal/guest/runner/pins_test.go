@@ -173,3 +173,20 @@ func TestRestoreIgnoresAPinInAnotherRepository(t *testing.T) {
 	p.settle()
 	require.Equal(t, images, p.images())
 }
+
+// A restore of the store, or a tool that applies a stored manifest, can bring such a Secret back.
+func TestOldSecretDoesNotPullAgain(t *testing.T) {
+	p := watchedApplication(t)
+	var secrets []project.Secret
+	for range 3 {
+		p.push("app:1")
+		p.update()
+		secrets = append(secrets, p.file.secret())
+	}
+	require.NoDirExists(t, p.state(secrets[0].ID().Revision))
+	images := p.images()
+	p.push("db:1")
+	p.deliver(secrets[0])
+	require.Equal(t, project.Succeeded, p.settle().Outcome)
+	require.Equal(t, images, p.images())
+}

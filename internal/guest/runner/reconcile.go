@@ -27,7 +27,7 @@ func (r *Runner) reconcile(ctx context.Context, exits []docker.Event) (time.Dura
 	} else if err != nil {
 		return 0, err
 	}
-	r.firstToken()
+	r.firstToken() // It must be stored before a second Secret arrives.
 	a, err := r.status()
 	if err != nil {
 		return 0, err

@@ -177,6 +177,7 @@ func (r *Runner) activate(old, v *revision) error {
 				return err
 			}
 		}
+		r.retireToken()
 		if err := r.link(r.state(active), v.id); err != nil {
 			return err
 		}
