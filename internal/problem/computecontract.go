@@ -80,7 +80,8 @@ func (s Subject) slowStart(cc *v1alpha1.ComputeContract, now time.Time) *Problem
 	if checks == nil || checks.Status != isUnknown || cc.Status.HeldAt == nil {
 		return nil
 	}
-	if compute.AwaitsRestart(cc) { // No check runs. RecordsWritable or PowerApplied says why the restart is late.
+	unsent := compute.Condition(cc, v1alpha1.ConditionRecordsWritable, isFalse) != nil
+	if unsent && compute.AwaitsRestart(cc) { // The guest runs as before, and the outage is a problem of its own.
 		return nil
 	}
 	start := latest(cc.Status.HeldAt.Time, checks.LastTransitionTime.Time)
