@@ -143,7 +143,9 @@ func (r *Rollout) stage(ctx context.Context) error {
 	if err := r.Project.Build(ctx); err != nil {
 		return err
 	}
-	result, err := r.require(ctx, project.Request{Operation: project.Stage, Secret: r.Wanted, Kind: r.Kind, Pull: r.Pull, Retry: r.Retry, Unattended: r.Unattended})
+	result, err := r.require(ctx, project.Request{
+		Operation: project.Stage, Secret: r.Wanted, Kind: r.Kind, Pull: r.Pull, Retry: r.Retry, Unattended: r.Unattended, Routes: r.Routes,
+	})
 	if err != nil {
 		return err
 	}

@@ -101,7 +101,7 @@ type Request struct {
 	Kind Kind `json:"kind,omitempty"`
 	// Retry makes a Pull also use the images that were rolled back.
 	Retry bool `json:"retry,omitempty"`
-	// Unattended makes Stage refuse a plan that leaves data behind.
+	// Unattended makes Stage refuse a plan that leaves data behind, and wait for the Routes of a project that has just started.
 	Unattended bool `json:"unattended,omitempty"`
 	// Watch is how long the revision must work after its migrations, or 0.
 	Watch  time.Duration `json:"watch,omitempty"`

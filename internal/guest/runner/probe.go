@@ -3,7 +3,9 @@ package runner
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -87,4 +89,24 @@ func (r *Runner) probeUpdate(ctx context.Context) []routeAnswer {
 	answers := r.probeAll(ctx, routes)
 	r.probedAt = r.now()
 	return answers
+}
+
+// awaitRoutes gives a project that has just started, as after a boot, its time to answer. An update would otherwise interrupt
+// that start, and would expect no answer from the new revision.
+func (r *Runner) awaitRoutes(ctx context.Context, routes []project.Route, log io.Writer) error {
+	a, err := r.status()
+	if err != nil {
+		return err
+	}
+	announce := sync.OnceFunc(func() {
+		fmt.Fprintln(log, "Waiting until the routes answer, because the project has only just started")
+	})
+	isDown := func(route routeAnswer) bool { return route.Answer < serves }
+	for r.now().Sub(a.ProgressAt).Abs() < project.DefaultStartTimeout && slices.ContainsFunc(r.probeAll(ctx, routes), isDown) {
+		announce()
+		if err := r.sleep(ctx, watchInterval); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -149,6 +149,9 @@ func (s *session) stageGuarded(ctx context.Context, q *project.Request, log io.W
 		return stage(ctx)
 	})
 	s.notePull(ctx, q, err)
+	if err == nil && q.Unattended && plan.ChangesImage() {
+		err = s.awaitRoutes(ctx, q.Routes, log)
+	}
 	return plan, err
 }
 

@@ -179,3 +179,15 @@ func TestWatchSaysIfItNoticesOnlyCrashes(t *testing.T) {
 		require.Equal(t, warns, strings.Contains(p.night(rollout.Updated), "notices only crashes"))
 	}
 }
+
+// A timer that has missed its night runs right after the boot.
+func TestUnattendedUpdateWaitsForAProjectThatIsStillStarting(t *testing.T) {
+	t.Parallel()
+	p := newPlugin(t, services(publishedWeb))
+	p.container("web").program = "migrate 40"
+	p.reboot()
+	p.settle()
+	p.onStop = func(c *fakeContainer) { require.False(t, p.isMigrating(c)) }
+	p.publish("app:1", "web", "500")
+	p.night(rollout.RolledBack)
+}
