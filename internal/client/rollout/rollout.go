@@ -109,7 +109,6 @@ func (r *Rollout) observe(ctx context.Context) error {
 	report := cmp.Or(result.Report, &projectreport.Report{}) // An earlier runner has none.
 	r.works, r.failure = result.Outcome == project.Succeeded, result
 	r.recorded, r.Backup = report.Update, report.Backup
-	r.onlyRoutesFail = report.Findings.Only(projectreport.PortSilent)
 	if r.resumed { // A guest must not keep the rollout in a loop.
 		r.recorded = ""
 	}

@@ -50,8 +50,6 @@ type facts struct {
 	unattended, resumeOnly bool
 	// works says whether the revision has worked at the last check, start or watch.
 	works bool
-	// onlyRoutesFail is true if the last check has found nothing that another start could repair.
-	onlyRoutesFail bool
 	// recorded is the state of the update that has deployed the present Secret.
 	recorded  projectreport.UpdateState
 	newImages bool
@@ -115,7 +113,7 @@ func afterObserving(f facts) State {
 		return Unchanged
 	case f.unattended && !f.healthy():
 		return Unhealthy
-	case (f.works || f.onlyRoutesFail) && f.kind != project.Pull:
+	case f.works && f.kind != project.Pull:
 		return either(f.healthy(), Unchanged, Unhealthy)
 	}
 	return Staging

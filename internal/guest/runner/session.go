@@ -11,6 +11,7 @@ import (
 	"io"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 // session answers the requests of one plugin.
@@ -107,9 +108,7 @@ func (s *session) answer(ctx context.Context, q *project.Request, log io.Writer)
 func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer) (result project.Result, err error) {
 	switch q.Operation {
 	case project.Check:
-		if result.Report, result.Warnings, err = s.Check(ctx, q.SecretID.Revision); err == nil && q.Kind == project.Deploy {
-			err = s.forgetRollback(result.Report.Update)
-		}
+		return s.checkBeforeUpdate(ctx, q)
 	case project.Preview:
 		result.Plan, err = s.preview(ctx, q.Secret, log)
 	case project.Stage:
@@ -132,6 +131,19 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 		err = s.spareHost(ctx, q.HostFree, func(ctx context.Context) error { return s.build(ctx, q, log) })
 	default:
 		err = fmt.Errorf("the runner does not know the operation %q: upgrade the installation", q.Operation)
+	}
+	return result, err
+}
+
+// checkBeforeUpdate implements project.Check. After a failure, a plugin deploys the same revision again, which ends its open
+// update. That cannot repair a route, so the check succeeds if only routes fail, and the plugin finds them in the report.
+func (s *session) checkBeforeUpdate(ctx context.Context, q *project.Request) (result project.Result, err error) {
+	result.Report, result.Warnings, err = s.Check(ctx, q.SecretID.Revision)
+	switch {
+	case result.Report.Update.Broken() && result.Report.Findings.Only(projectreport.PortSilent):
+		return result, nil
+	case err == nil && q.Kind == project.Deploy:
+		return result, s.forgetRollback(result.Report.Update)
 	}
 	return result, err
 }
