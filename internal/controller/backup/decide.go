@@ -70,6 +70,8 @@ type memory struct {
 	// failedAt is the time of the last failure, and delay is the backoff after it.
 	failedAt time.Time
 	delay    time.Duration
+	// failedImageSearches counts the attempts of a restore that could not read the pins in a newer backup.
+	failedImageSearches int
 
 	backedUpAt, fenceCheckedAt, maintainedAt, portsComparedAt time.Time
 	// outdatedAt is when the newest backup's Secret or manifest became outdated, or zero.

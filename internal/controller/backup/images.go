@@ -2,41 +2,50 @@ package backup
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
 	"strings"
 	"time"
-
-	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
-// imageRecordTimeout limits the search for a record, during which the project is down.
-const imageRecordTimeout = 30 * time.Second
+// These values limit the search for a record, during which the project is down. With their backoff, the attempts outlast a
+// brief outage of the storage. A lasting error must not prevent the restore, because it is a reason to choose an older backup.
+const imageRecordTimeout, imageRecordAttempts = 30 * time.Second, 6
 
 // passImagesOn gives the new guest of a Compose project the pins and the rejected images of the newest backup, unless it has
 // received that backup. A restore then changes only the data.
-func (p *pass) passImagesOn(ctx context.Context, chosen choice) error {
+func (p *pass) passImagesOn(ctx context.Context, chosen choice) (warning string, _ error) {
 	if !strings.Contains(p.c.Spec.Prepare, project.Program) {
-		return nil
+		return "", nil
 	}
 	repo, newer, err := p.backupsAfter(ctx, chosen)
 	if err != nil || len(newer) == 0 {
-		return err
+		return "", err
 	}
 	secret, err := p.secretForPrepare(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
-	record, found := findImageRecord(ctx, repo, newer, project.SecretOf(secret).ID().Revision)
-	if !found {
-		return ctx.Err()
+	record, unread := findImageRecord(ctx, repo, newer, project.SecretOf(secret).ID().Revision)
+	if unread != nil {
+		p.memory.failedImageSearches++
+		if p.memory.failedImageSearches < imageRecordAttempts && !errors.Is(unread, repository.ErrDamaged) {
+			return "", unread
+		}
+		warning = "a newer backup cannot be read, so the project may run earlier images"
+	}
+	if record == nil {
+		return warning, ctx.Err()
 	}
 	guest, err := p.login(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
-	return guest.InheritImages(ctx, record)
+	return warning, guest.InheritImages(ctx, *record)
 }
 
 // backupsAfter returns the repository of a choice, and its newer backups, the newest first. It omits the claims, whose data can be old.
@@ -60,8 +69,8 @@ func (p *pass) backupsAfter(ctx context.Context, chosen choice) (_ *repository.R
 	return repo, newer, nil
 }
 
-// findImageRecord passes over the backups that are damaged or lack the project, because those are reasons to restore an older one.
-func findImageRecord(ctx context.Context, repo *repository.Repository, backups repository.Snapshots, revision string) (project.ImageRecord, bool) {
+// findImageRecord returns the newest readable record, or nil. It also returns the last error that may have hidden a newer one.
+func findImageRecord(ctx context.Context, repo *repository.Repository, backups repository.Snapshots, revision string) (_ *project.ImageRecord, unread error) {
 	ctx, cancel := context.WithTimeout(ctx, imageRecordTimeout)
 	defer cancel()
 	for i := range backups {
@@ -70,12 +79,14 @@ func findImageRecord(ctx context.Context, repo *repository.Repository, backups r
 		}
 		record, err := project.ReadImageRecord(read, revision)
 		if err == nil {
-			return record, true
+			return &record, unread
 		}
-		klog.FromContext(ctx).Info("Failed to read the project's pins from a backup", "backup", backups[i].ID.Short(), "err", err)
+		if !errors.Is(err, fs.ErrNotExist) {
+			unread = fmt.Errorf("reading the project's pins from backup %s: %w", backups[i].ID.Short(), err)
+		}
 		if ctx.Err() != nil {
 			break
 		}
 	}
-	return project.ImageRecord{}, false
+	return nil, unread
 }

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/updatetimer"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -81,4 +82,32 @@ func TestBackupHasTheSecretOfItsGuest(t *testing.T) {
 	infra.Spec.Secrets = nil
 	w.wait(time.Hour)
 	require.Empty(t, stored(), "the contract has no Secret")
+}
+
+func TestChangedTimerCausesABackup(t *testing.T) {
+	w := newWorld(t)
+	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "shop", UID: "shop"}}
+	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "db"}}
+	infra.Status.Requests = []v1alpha1.ContractRequest{{ComputeContract: "a"}}
+	w.r.Infra = func(context.Context, *v1alpha1.ComputeContract) (*v1alpha1.Infra, error) {
+		return infra.DeepCopy(), nil
+	}
+	w.serve("a", "data", func(c *v1alpha1.ComputeContract) {
+		c.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(infra, v1alpha1.SchemeGroupVersion.WithKind("Infra"))}
+	})
+	w.r.Enqueue = func(k Key) { // The test's contracts have no workspace.
+		if k.Workspace != "" {
+			w.r.Outdated(Key{Name: k.Name})
+		}
+	}
+	backupAfter := func(annotation, value string) string {
+		was := infra.DeepCopy()
+		metav1.SetMetaDataAnnotation(&infra.ObjectMeta, annotation, value)
+		(&Controller{reconciler: w.r}).infraChanged(was, infra)
+		w.wait(outdatedDelay)
+		return w.data("a").Backups[0].ID
+	}
+	first := w.data("a").Backups[0].ID
+	require.Equal(t, first, backupAfter("example.com/note", "text"))
+	require.NotEqual(t, first, backupAfter(updatetimer.Annotation, string(updatetimer.System)))
 }

@@ -80,7 +80,7 @@ func (p *pass) restore(ctx context.Context) error {
 		return err
 	}
 	if p.owns() { // The status has missed the claim.
-		p.reportClaim("")
+		p.reportClaim()
 		return nil
 	}
 	chosen, err := p.choose(ctx, before.finalBackup)
@@ -102,7 +102,8 @@ func (p *pass) restore(ctx context.Context) error {
 		p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the guest waits for the final backup of the guest that it replaces")
 		return nil
 	}
-	if err := p.passImagesOn(ctx, chosen); err != nil {
+	imageWarning, err := p.passImagesOn(ctx, chosen)
+	if err != nil {
 		return err
 	}
 	if err := p.claim(ctx, claim, before); err != nil {
@@ -110,7 +111,7 @@ func (p *pass) restore(ctx context.Context) error {
 	}
 	p.data().TakenPorts = nil
 	p.reportGap(chosen, before)
-	p.reportClaim(warning)
+	p.reportClaim(warning, imageWarning)
 	return nil
 }
 
@@ -256,9 +257,13 @@ func (p *pass) claim(ctx context.Context, claim repository.Snapshot, before pred
 }
 
 // reportClaim sets both conditions for a new guest that owns the repository.
-func (p *pass) reportClaim(warning string) {
+func (p *pass) reportClaim(warnings ...string) {
 	p.reportRestored()
-	if p.reportUndeclared(); warning != "" {
+	p.reportUndeclared()
+	for _, warning := range warnings {
+		if warning == "" {
+			continue
+		}
 		c := meta.FindStatusCondition(p.c.Status.Conditions, v1alpha1.ConditionRestored)
 		p.set(c.Type, c.Status, c.Reason, c.Message+"; "+warning)
 	}
