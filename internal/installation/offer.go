@@ -15,10 +15,10 @@ import (
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
-// waitForOffer waits until an offer is Ready. An unavailable PDS or relay must not keep the server
-// from starting. After a timeout, waitForOffer therefore returns a description of the problem
+// WaitForOffer waits until an offer is Ready. An unavailable PDS or relay must not keep the server
+// from starting. After a timeout, WaitForOffer therefore returns a description of the problem
 // instead of an error.
-func waitForOffer(ctx context.Context, server *rest.Config, offer string) (problem string, err error) {
+func WaitForOffer(ctx context.Context, server *rest.Config, offer string) (problem string, err error) {
 	hosts, err := hostingclient.NewForConfig(server)
 	if err != nil {
 		return "", err

@@ -70,9 +70,9 @@ func EnsureRepo(ctx context.Context, server *rest.Config, name string, spec v1al
 	})
 }
 
-// waitForRepo waits until the AtprotoRepo is ready and its objects can be read. It returns a
+// WaitForRepo waits until the AtprotoRepo is ready and its objects can be read. It returns a
 // description of the state, which includes the reason if the wait timed out.
-func waitForRepo(ctx context.Context, c *rest.Config) (string, error) {
+func WaitForRepo(ctx context.Context, c *rest.Config) (string, error) {
 	client, err := versioned.NewForConfig(c)
 	if err != nil {
 		return "", err

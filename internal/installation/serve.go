@@ -96,7 +96,7 @@ func (in *Installation) Serve(ctx context.Context, c Components) (err error) {
 		if err := EnsureRepo(ctx, server, RepoName, v1alpha1.AtprotoRepoSpec{DID: c.DID, Default: true}, c.ConfigureRepo); err != nil {
 			return "", err
 		}
-		return waitForRepo(ctx, server)
+		return WaitForRepo(ctx, server)
 	}); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (in *Installation) startControllers(ctx context.Context, running *runGroup,
 		if err := synced(ctx); err != nil || c.Offer == "" {
 			return c.Summary, err
 		}
-		problem, err := waitForOffer(ctx, server, c.Offer)
+		problem, err := WaitForOffer(ctx, server, c.Offer)
 		return c.Summary + problem, err
 	})
 }

@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// bidderName is the name of the AtprotoRepo whose account hosts guests.
-	bidderName = "bidder"
+	// BidderRepo is the name of the AtprotoRepo whose account hosts guests.
+	BidderRepo = "bidder"
 	// offerName is the name of the ComputeOffer that offers the dev server's guests. The constant
 	// localImage is the name of the local provider's only image.
 	offerName, localImage = "local", "this-machine"
@@ -35,6 +35,8 @@ const (
 	// last wrote to the offer. It is empty or absent for local guests.
 	annotationSeeded = "socialweb.computer/dev-image"
 )
+
+var thisMachine = hostingv1alpha1.OfferedImage{Name: localImage, Description: "The programs of the machine that runs the dev server"}
 
 // addGuests sets up the market for the --guests flag. In this market, a second account hosts the
 // guests.
@@ -52,20 +54,33 @@ func (o *Options) addGuests(ctx context.Context, p *pds, c *installation.Compone
 	c.Controllers.Backups.AllowPrivate = true
 	c.Offer, c.Summary = offerName, "run as "+how+", hosted by "+p.bidder.did
 	c.Apply = func(ctx context.Context, server *rest.Config) error {
-		// The dev server's data is disposable, and an exported key causes no warning.
-		if c, err := client.New(server); err == nil {
-			_, _ = c.Recovery().Keys(ctx, recovery.KeyRequest{})
-		}
-		return seedOffer(ctx, server, p, o.Guests, image)
+		WaiveRecoveryKey(ctx, server)
+		return seedOffer(ctx, server, *p.bidder, p.DID, o.Guests, image)
 	}
 	return nil
 }
 
+// WaiveRecoveryKey prevents the warning about a recovery key that was never exported, for an installation whose data is disposable.
+func WaiveRecoveryKey(ctx context.Context, server *rest.Config) {
+	if c, err := client.New(server); err == nil {
+		_, _ = c.Recovery().Keys(ctx, recovery.KeyRequest{})
+	}
+}
+
+// OfferLocalGuests creates the dev server's offer on another server, which must have the credentials of BidderRepo and run
+// its controllers. It returns the result of [installation.WaitForOffer].
+func OfferLocalGuests(ctx context.Context, server *rest.Config, pdsURL, bidderDID, tenantDID string) (problem string, _ error) {
+	if err := seedOffer(ctx, server, account{url: pdsURL, did: bidderDID}, tenantDID, GuestsLocal, thisMachine); err != nil {
+		return "", err
+	}
+	return installation.WaitForOffer(ctx, server, offerName)
+}
+
 // seedOffer creates the AtprotoRepo and the ComputeOffer of the account that hosts guests. It
 // preserves a user's changes to these objects, unless --guests or --qemu-guests-image has changed.
-func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName string, image hostingv1alpha1.OfferedImage) error {
-	repo := v1alpha1.AtprotoRepoSpec{DID: p.bidder.did, Execution: v1alpha1.ExecutionObserveOnly}
-	if err := installation.EnsureRepo(ctx, server, bidderName, repo, func(spec *v1alpha1.AtprotoRepoSpec) { spec.PDS = p.bidder.url }); err != nil {
+func seedOffer(ctx context.Context, server *rest.Config, bidder account, tenant, providerName string, image hostingv1alpha1.OfferedImage) error {
+	repo := v1alpha1.AtprotoRepoSpec{DID: bidder.did, Execution: v1alpha1.ExecutionObserveOnly}
+	if err := installation.EnsureRepo(ctx, server, BidderRepo, repo, func(spec *v1alpha1.AtprotoRepoSpec) { spec.PDS = bidder.url }); err != nil {
 		return err
 	}
 	hosts, err := hostingclient.NewForConfig(server)
@@ -82,7 +97,7 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 	_, err = offers.Create(ctx, seeded(&hostingv1alpha1.ComputeOffer{
 		ObjectMeta: metav1.ObjectMeta{Name: offerName},
 		Spec: hostingv1alpha1.ComputeOfferSpec{
-			RepoRef: hostingv1alpha1.RepoReference{Name: bidderName}, Requesters: []string{p.DID},
+			RepoRef: hostingv1alpha1.RepoReference{Name: BidderRepo}, Requesters: []string{tenant},
 			// This is about as many guests as a laptop can run.
 			GuestsPerRequester: new(int32(200)),
 		},
@@ -116,7 +131,7 @@ func (o *Options) addProviders(ctx context.Context, providers manager.Providers,
 		if os.Geteuid() != 0 {
 			how += " with only one user ID (chown, apt and initdb require --guests qemu or container)"
 		}
-		return how, hostingv1alpha1.OfferedImage{Name: localImage, Description: "The programs of the machine that runs the dev server"}, nil
+		return how, thisMachine, nil
 	}
 	machines, err := newMachines(o, agent)
 	if err != nil {

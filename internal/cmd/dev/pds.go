@@ -43,6 +43,15 @@ type PDSInfo struct {
 	PasswordFile string `json:"passwordFile"`
 }
 
+// Save writes pds.json to a data directory.
+func (i PDSInfo) Save(dataDir string) error {
+	b, err := json.MarshalIndent(i, "", "  ")
+	if err != nil {
+		return fmt.Errorf("pds.json: %w", err)
+	}
+	return installation.WritePrivate(filepath.Join(dataDir, "pds.json"), append(b, '\n'))
+}
+
 // pds is the PDS that a running dev server uses.
 type pds struct {
 	PDSInfo
@@ -201,16 +210,12 @@ func previousPDS(dataDir, host string) PDSInfo {
 
 // write saves pds.json for scripts, and the credentials for the server.
 func (p *pds) write(dataDir string) error {
-	b, err := json.MarshalIndent(p.PDSInfo, "", "  ")
-	if err != nil {
-		return fmt.Errorf("pds.json: %w", err)
-	}
 	errs := []error{
-		installation.WritePrivate(filepath.Join(dataDir, "pds.json"), append(b, '\n')),
+		p.Save(dataDir),
 		account{p.URL, p.DID, p.creds.Password}.write(dataDir, installation.RepoName),
 	}
 	if p.bidder != nil {
-		errs = append(errs, p.bidder.write(dataDir, bidderName))
+		errs = append(errs, p.bidder.write(dataDir, BidderRepo))
 	}
 	return errors.Join(errs...)
 }
