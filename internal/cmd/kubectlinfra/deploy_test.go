@@ -2,12 +2,16 @@ package kubectlinfra
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
@@ -111,4 +115,18 @@ func TestComposeWarnsOfCommandsThatDifferInAGuest(t *testing.T) {
 		require.NoError(t, Streams{Err: &messages}.guardCompose(t.Context(), "blog", strings.Fields(command)))
 		require.Regexp(t, want, messages.String(), command)
 	}
+}
+
+func TestResumeAsksForARetryWhileTheServerIsDown(t *testing.T) {
+	t.Parallel()
+	starting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer starting.Close()
+	exitCode := func(flag string) int {
+		args := []string{"--kubeconfig", os.DevNull, "--server", starting.URL, "deploy", "blog", flag}
+		return Run(t.Context(), args, Streams{Out: io.Discard, Err: t.Output(), Clock: clock.RealClock{}})
+	}
+	require.Equal(t, 75, exitCode("--resume"))
+	require.Equal(t, 1, exitCode("--unattended"))
 }
