@@ -12,13 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
 // Each process is running, writes a log, and has its own process group.
 func TestProcesses(t *testing.T) {
 	t.Parallel()
-	for log, p := range map[string]*harness.Process{
+	for log, p := range map[string]*testchild.Process{
 		"etcd": plane.Etcd, "kube-apiserver": plane.APIServer, "kube-controller-manager": plane.ControllerManager,
 	} {
 		if pgid, err := syscall.Getpgid(p.PID()); err != nil || pgid != p.PID() {

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
@@ -24,11 +25,11 @@ var asMaster = []string{"X-Remote-User: admin", "X-Remote-Group: system:masters"
 // only if the cluster's CA signed that certificate.
 func TestAuthenticationWithoutAggregator(t *testing.T) {
 	t.Parallel()
-	foreign, err := harness.NewAuthority("cluster") // This CA has the same name as the real one.
+	foreign, err := testplane.NewAuthority("cluster") // This CA has the same name as the real one.
 	if err != nil {
 		t.Fatal(err)
 	}
-	proxyOf, err := harness.NewAuthority("front-proxy")
+	proxyOf, err := testplane.NewAuthority("front-proxy")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +99,7 @@ func TestAnonymousAccess(t *testing.T) {
 	}
 }
 
-func with(t *testing.T, a *harness.Authority, user string, groups ...string) *rest.Config {
+func with(t *testing.T, a *testplane.Authority, user string, groups ...string) *rest.Config {
 	t.Helper()
 	pair, err := a.Client(user, groups...)
 	if err != nil {

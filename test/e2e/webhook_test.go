@@ -19,8 +19,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
 // A validating webhook is called for every verb, and its message reaches the client.
@@ -138,7 +138,7 @@ type webhook struct {
 // deletion, the old object.
 func startWebhook(t *testing.T, review func(*admissionv1.AdmissionRequest, *v1alpha1.Infra) *admissionv1.AdmissionResponse) *webhook {
 	t.Helper()
-	authority, err := harness.NewAuthority("webhook")
+	authority, err := testplane.NewAuthority("webhook")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
@@ -24,7 +25,7 @@ type release struct {
 	t *testing.T
 	// etcdAddress and etcdVolume outlive the etcd pod.
 	etcdAddress, etcdVolume string
-	etcdPod                 []*harness.Process
+	etcdPod                 []*testchild.Process
 }
 
 // The test installs the released chart, and then upgrades and rolls back with --force-replace, which
@@ -116,11 +117,11 @@ func (r *release) recreateEtcdPod() {
 	}
 	pod := newKubelet(t, templates(t)[etcdName].Spec, "0.0.0.0:2379", r.etcdAddress, "127.0.0.1:2380", free(t), "0.0.0.0:2381", free(t))
 	pod.volumes["data"] = r.etcdVolume
-	run := func(log, container string) *harness.Process {
+	run := func(log, container string) *testchild.Process {
 		return plane.Run(t, log, "infra-apiserver", append(pod.args(t, pod.container(t, container)), "--kubeconfig="+pod.kubeconfig(t))...)
 	}
 	require.NoError(t, run("etcd-certificates", "certificates").Err())
-	r.etcdPod = []*harness.Process{plane.Run(t, "etcd-member", "etcd", pod.args(t, pod.container(t, "etcd"))...)}
+	r.etcdPod = []*testchild.Process{plane.Run(t, "etcd-member", "etcd", pod.args(t, pod.container(t, "etcd"))...)}
 	for _, c := range pod.spec.Containers[1:] {
 		log := harness.Name(t)
 		r.etcdPod = append(r.etcdPod, run(log, c.Name))

@@ -10,6 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/watch"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 )
 
 // Watch is the signature of a typed client's Watch method.
@@ -19,10 +21,10 @@ type Watch func(context.Context, metav1.ListOptions) (watch.Interface, error)
 var errAwaited = errors.New("the object does not exist yet")
 
 // Await watches the named object until check returns nil, and returns the object. It uses a single
-// watch and causes no PDS requests. The test fails after startTimeout.
+// watch and causes no PDS requests. The test fails after testchild.StartTimeout.
 func Await[T any](t testing.TB, begin Watch, name string, check func(T) error) T {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testchild.StartTimeout)
 	defer cancel()
 	last := errAwaited
 	for {
@@ -41,7 +43,7 @@ func Await[T any](t testing.TB, begin Watch, name string, check func(T) error) T
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(poll):
+		case <-time.After(testchild.Poll):
 		}
 	}
 }

@@ -1,18 +1,15 @@
 package harness
 
 import (
-	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/client-go/tools/clientcmd/api"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
 )
@@ -61,13 +58,13 @@ func (p *Plane) URL() string { return "https://" + p.net.addr(apiServerHost, api
 func (p *Plane) Config() *rest.Config { return p.config(p.admin) }
 
 // Anonymous returns a config without credentials.
-func (p *Plane) Anonymous() *rest.Config { return p.config(Pair{}) }
+func (p *Plane) Anonymous() *rest.Config { return p.config(testplane.Pair{}) }
 
 // ConfigFor returns a config with a client certificate from the cluster CA for the given user and
 // groups.
 func (p *Plane) ConfigFor(t testing.TB, user string, groups ...string) *rest.Config {
 	t.Helper()
-	pair, err := p.pki.cluster.Client(user, groups...)
+	pair, err := p.pki.Cluster.Client(user, groups...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,12 +72,12 @@ func (p *Plane) ConfigFor(t testing.TB, user string, groups ...string) *rest.Con
 }
 
 // ConfigWith returns a config that uses the given client certificate.
-func (p *Plane) ConfigWith(client Pair) *rest.Config { return p.config(client) }
+func (p *Plane) ConfigWith(client testplane.Pair) *rest.Config { return p.config(client) }
 
-func (p *Plane) config(client Pair) *rest.Config {
+func (p *Plane) config(client testplane.Pair) *rest.Config {
 	return &rest.Config{
 		Host:            p.URL(),
-		TLSClientConfig: rest.TLSClientConfig{CAData: p.pki.cluster.PEM, CertData: client.Cert, KeyData: client.Key},
+		TLSClientConfig: rest.TLSClientConfig{CAData: p.pki.Cluster.PEM, CertData: client.Cert, KeyData: client.Key},
 		QPS:             -1, Burst: -1,
 	}
 }
@@ -90,9 +87,9 @@ func (p *Plane) Admin() *Clients { return p.clients }
 
 // FrontProxy issues a client certificate that is signed by the front proxy CA. The servers accept
 // only the name "front-proxy-client", which is the name that kube-apiserver uses.
-func (p *Plane) FrontProxy(t testing.TB, name string) Pair {
+func (p *Plane) FrontProxy(t testing.TB, name string) testplane.Pair {
 	t.Helper()
-	pair, err := p.pki.frontProxy.Client(name)
+	pair, err := p.pki.FrontProxy.Client(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,10 +98,10 @@ func (p *Plane) FrontProxy(t testing.TB, name string) Pair {
 
 // ServingAuthority returns the CA that signs the replicas' serving certificate. It is the
 // APIService's caBundle.
-func (p *Plane) ServingAuthority() *Authority { return p.pki.serving }
+func (p *Plane) ServingAuthority() *testplane.Authority { return p.pki.Serving }
 
 // FrontProxyAuthority returns the CA that signs kube-apiserver's client certificate.
-func (p *Plane) FrontProxyAuthority() *Authority { return p.pki.frontProxy }
+func (p *Plane) FrontProxyAuthority() *testplane.Authority { return p.pki.FrontProxy }
 
 // Kubectl returns a runner for the real kubectl with the admin's credentials.
 func (p *Plane) Kubectl(t testing.TB) *testkubectl.Kubectl {
@@ -122,20 +119,8 @@ func (p *Plane) KubectlAs(t testing.TB, user string, groups ...string) *testkube
 func (p *Plane) Kubeconfig(t testing.TB, c *rest.Config) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "kubeconfig")
-	if err := writeKubeconfig(file, c); err != nil {
+	if err := testplane.WriteKubeconfig(file, c); err != nil {
 		t.Fatal(err)
 	}
 	return file
-}
-
-func writeKubeconfig(file string, c *rest.Config) error {
-	k := api.NewConfig()
-	k.Clusters["c"] = &api.Cluster{Server: c.Host, CertificateAuthorityData: c.CAData, TLSServerName: c.ServerName}
-	k.AuthInfos["u"] = &api.AuthInfo{ClientCertificateData: c.CertData, ClientKeyData: c.KeyData, TokenFile: c.BearerTokenFile}
-	k.Contexts["x"] = &api.Context{Cluster: "c", AuthInfo: "u"}
-	k.CurrentContext = "x"
-	if err := clientcmd.WriteToFile(*k, file); err != nil {
-		return fmt.Errorf("kubeconfig: %w", err)
-	}
-	return os.Chmod(file, 0o600)
 }

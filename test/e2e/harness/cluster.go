@@ -2,24 +2,27 @@ package harness
 
 import (
 	"context"
-	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
-	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 )
 
-// This constant lists the controllers to enable in kube-controller-manager. Some of them act on
-// this API's kinds. The others are required for RBAC or admission.
-const controllers = "garbage-collector-controller,namespace-controller,resourcequota-controller," +
-	"clusterrole-aggregation-controller,validatingadmissionpolicy-status-controller,serviceaccount-controller"
+func (p *Plane) layout() testplane.Layout {
+	return testplane.Layout{
+		PKIDir:            p.file("pki"),
+		Etcd:              p.EtcdURL(),
+		ServiceRange:      p.net.cidr(),
+		APIServer:         netip.MustParseAddrPort(p.net.addr(apiServerHost, apiServerPort)),
+		ControllerManager: netip.MustParseAddrPort(p.net.addr(controllerManagerHost, controllerManagerPort)),
+	}
+}
 
 // startEtcd starts the etcd that kube-apiserver and the replicas share. It disables fsync, because
 // the data is temporary.
@@ -35,34 +38,17 @@ func (p *Plane) startEtcd(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.Etcd.await(ctx, func(ctx context.Context) error {
+	return p.Etcd.Await(ctx, func(ctx context.Context) error {
 		return getOK(ctx, http.DefaultClient, client+"/readyz")
 	})
 }
 
-// startAPIServer starts kube-apiserver with a client certificate for its requests to aggregated
-// servers.
 func (p *Plane) startAPIServer(ctx context.Context) error {
-	versioned, err := p.versionedFlags(ctx)
+	flags, err := p.layout().APIServerFlags(ctx, p.binary("kube-apiserver"))
 	if err != nil {
 		return err
 	}
-	p.APIServer, err = p.start("kube-apiserver", "kube-apiserver", slices.Concat([]string{
-		"--etcd-servers=http://" + p.net.addr(etcdHost, etcdPort),
-		"--bind-address=" + p.net.host(apiServerHost), fmt.Sprintf("--secure-port=%d", apiServerPort),
-		"--advertise-address=" + p.net.host(apiServerHost), "--endpoint-reconciler-type=none",
-		"--tls-cert-file=" + p.pem("apiserver.crt"), "--tls-private-key-file=" + p.pem("apiserver.key"),
-		"--client-ca-file=" + p.pem("ca.crt"),
-		"--service-account-issuer=https://kubernetes.default.svc",
-		"--service-account-key-file=" + p.pem("sa.pub"), "--service-account-signing-key-file=" + p.pem("sa.key"),
-		"--service-cluster-ip-range=" + p.net.cidr(),
-		"--authorization-mode=RBAC", "--disable-admission-plugins=ServiceAccount",
-		"--requestheader-client-ca-file=" + p.pem("front-proxy-ca.crt"), "--requestheader-allowed-names=front-proxy-client",
-		"--requestheader-username-headers=X-Remote-User", "--requestheader-group-headers=X-Remote-Group",
-		"--requestheader-extra-headers-prefix=X-Remote-Extra-",
-		"--proxy-client-cert-file=" + p.pem("front-proxy.crt"), "--proxy-client-key-file=" + p.pem("front-proxy.key"),
-		"--profiling=false",
-	}, versioned, p.expand(p.options.APIServerFlags))...)
+	p.APIServer, err = p.start("kube-apiserver", "kube-apiserver", slices.Concat(flags, p.expand(p.options.APIServerFlags))...)
 	if err != nil {
 		return err
 	}
@@ -70,7 +56,7 @@ func (p *Plane) startAPIServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.APIServer.await(ctx, func(ctx context.Context) error {
+	return p.APIServer.Await(ctx, func(ctx context.Context) error {
 		return getOK(ctx, client, p.URL()+"/readyz")
 	})
 }
@@ -78,51 +64,25 @@ func (p *Plane) startAPIServer(ctx context.Context) error {
 // RestartAPIServer kills kube-apiserver if it is running, starts it again, and waits until it serves this API.
 func (p *Plane) RestartAPIServer(t testing.TB) {
 	t.Helper()
-	p.APIServer.kill()
+	p.APIServer.Kill()
 	if err := p.startAPIServer(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	p.Available(t, true)
 }
 
-// versionedFlags returns the flags of kube-apiserver that older versions reject.
-func (p *Plane) versionedFlags(ctx context.Context) ([]string, error) {
-	flags := []string{"--requestheader-uid-headers=X-Remote-Uid"}
-	if os.Getenv(KubernetesDirEnv) == "" {
-		return flags, nil
-	}
-	out, err := exec.CommandContext(ctx, p.binary("kube-apiserver"), "--version").Output()
-	if err != nil {
-		return nil, fmt.Errorf("kube-apiserver --version: %w", err)
-	}
-	v, err := version.ParseGeneric(strings.TrimPrefix(strings.TrimSpace(string(out)), "Kubernetes "))
-	if err != nil || v.LessThan(version.MajorMinor(1, 33)) {
-		return nil, err
-	}
-	return flags, nil
-}
-
-// startControllerManager starts kube-controller-manager. Call it after this API appears in
-// discovery. If it started earlier, its controllers would notice this API late, because they
-// refresh discovery only every 30 s.
 func (p *Plane) startControllerManager(ctx context.Context) error {
-	kubeconfig := p.file("kcm.kubeconfig")
+	flags := p.layout().ControllerManagerFlags(p.file("kcm.kubeconfig"))
 	var err error
-	p.ControllerManager, err = p.start("kube-controller-manager", "kube-controller-manager", append([]string{
-		"--kubeconfig=" + kubeconfig, "--authentication-kubeconfig=" + kubeconfig, "--authorization-kubeconfig=" + kubeconfig,
-		"--bind-address=" + p.net.host(controllerManagerHost), fmt.Sprintf("--secure-port=%d", controllerManagerPort),
-		"--tls-cert-file=" + p.pem("kcm-serving.crt"), "--tls-private-key-file=" + p.pem("kcm-serving.key"),
-		"--leader-elect=false", "--use-service-account-credentials=true", "--service-account-private-key-file=" + p.pem("sa.key"),
-		"--root-ca-file=" + p.pem("ca.crt"), "--controllers=" + controllers,
-	}, p.expand(p.options.ControllerManagerFlags)...)...)
+	p.ControllerManager, err = p.start("kube-controller-manager", "kube-controller-manager", slices.Concat(flags, p.expand(p.options.ControllerManagerFlags))...)
 	if err != nil {
 		return err
 	}
-	client, err := rest.HTTPClientFor(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: p.pki.cluster.PEM}})
+	client, err := rest.HTTPClientFor(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: p.pki.Cluster.PEM}})
 	if err != nil {
 		return err
 	}
-	return p.ControllerManager.await(ctx, func(ctx context.Context) error {
+	return p.ControllerManager.Await(ctx, func(ctx context.Context) error {
 		return getOK(ctx, client, "https://"+p.net.addr(controllerManagerHost, controllerManagerPort)+"/healthz")
 	})
 }

@@ -12,6 +12,9 @@ import (
 
 	authenticationv1 "k8s.io/api/authentication/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 )
 
 // ControllerAccount is the service account that the controllers run as.
@@ -29,10 +32,10 @@ type Controller struct {
 	plane *Plane
 	flags *[]string // a pointer keeps Controller comparable, as it was in earlier releases
 
-	mu      sync.Mutex // guards the fields below
-	process *Process   // nil while the controller is not running
-	mark    int        // the length of the log when the process started
-	down    bool       // true between Kill and Start
+	mu      sync.Mutex         // guards the fields below
+	process *testchild.Process // nil while the controller is not running
+	mark    int                // the length of the log when the process started
+	down    bool               // true between Kill and Start
 }
 
 // controllerFlags returns the flags of the controller's Deployment, with a shorter Lease for faster
@@ -62,7 +65,7 @@ func (p *Plane) AccountKubeconfig(t testing.TB, account string) string {
 	if err == nil {
 		c := p.Anonymous()
 		c.BearerTokenFile = token
-		err = writeKubeconfig(file, c)
+		err = testplane.WriteKubeconfig(file, c)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +89,7 @@ func (p *Plane) startControllers(ctx context.Context) error {
 	}
 	c := p.Anonymous()
 	c.Host, c.ServerName, c.BearerTokenFile = "https://"+p.ControllerLane.Addr, "kubernetes.default.svc", token
-	if err := writeKubeconfig(p.file("controller.kubeconfig"), c); err != nil {
+	if err := testplane.WriteKubeconfig(p.file("controller.kubeconfig"), c); err != nil {
 		return err
 	}
 	for i := range p.options.Controllers {
@@ -111,7 +114,7 @@ func (p *Plane) token(ctx context.Context, account string) (string, error) {
 // supervise restarts the controller whenever it exits, as a kubelet would.
 func (c *Controller) supervise(ctx context.Context) {
 	var ended time.Time
-	tick := time.NewTicker(poll)
+	tick := time.NewTicker(testchild.Poll)
 	defer tick.Stop()
 	for {
 		if err := c.ensureRunning(&ended); err != nil {
@@ -156,7 +159,7 @@ func (c *Controller) Kill(t testing.TB) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.down = true; c.process != nil {
-		c.process.kill()
+		c.process.Kill()
 		c.process = nil
 	}
 }

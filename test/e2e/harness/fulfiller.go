@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
@@ -150,7 +151,7 @@ func (f *Fulfiller) Serve(t testing.TB, deployment string) {
 			f.serve(ctx, labels.Set{v1alpha1.LabelName: deployment}.String())
 			select {
 			case <-ctx.Done():
-			case <-time.After(poll):
+			case <-time.After(testchild.Poll):
 			}
 		}
 	}()

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
@@ -34,7 +35,7 @@ type Guest struct {
 	// Addr is its address, HOST:PORT.
 	Addr string
 	// Process is the server's process.
-	Process *Process
+	Process *testchild.Process
 	// MayFail allows the server to exit with an error. Set it unless the test stops the server with
 	// exactly one SIGTERM.
 	MayFail bool
@@ -87,10 +88,10 @@ func (p *Plane) Guest(t testing.TB, o GuestOptions) *Guest {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := g.Process.stop(); err != nil {
+		if err := g.Process.Stop(); err != nil {
 			t.Error(err)
 		} else if err := g.Process.Err(); err != nil && !g.MayFail {
-			t.Errorf("%s: %v; the end of its log:\n%s", g.Name, err, tail(g.Process.log, 20))
+			t.Errorf("%s: %v; the end of its log:\n%s", g.Name, err, g.Process.Tail(20))
 		}
 	})
 	return g
@@ -179,7 +180,7 @@ func (g *Guest) Get(ctx context.Context, path string) (status int, body string, 
 func (g *Guest) Ready(ctx context.Context) error {
 	select {
 	case <-g.Process.Done():
-		return fatal{fmt.Errorf("%s ended: %w\n%s", g.Name, g.Process.Err(), tail(g.Process.log, 20))}
+		return testchild.Fatal(fmt.Errorf("%s ended: %w\n%s", g.Name, g.Process.Err(), g.Process.Tail(20)))
 	default:
 	}
 	status, body, err := g.Get(ctx, "/readyz?verbose")

@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -249,7 +250,7 @@ func (l *load) drain(t testing.TB, conn *tls.Conn) (events int) {
 	if c, ok := conn.NetConn().(*net.TCPConn); ok {
 		_ = c.SetReadBuffer(1 << 20)
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(startTimeout))
+	_ = conn.SetReadDeadline(time.Now().Add(testchild.StartTimeout))
 	next := make([]int, l.o.Objects)
 	for lines := bufio.NewReader(conn); ; {
 		line, err := lines.ReadBytes('\n')

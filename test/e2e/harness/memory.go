@@ -2,27 +2,12 @@ package harness
 
 import (
 	"fmt"
-	"os"
-	"strings"
 	"testing"
 
 	"k8s.io/client-go/rest"
-)
 
-// RSS returns the resident memory of the process, in bytes.
-func (p *Process) RSS(t testing.TB) int64 {
-	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(status), "VmRSS:")
-	var kib int64
-	if _, err := fmt.Sscan(rest, &kib); err != nil {
-		t.Fatalf("VmRSS of %s: %v", p.name, err)
-	}
-	return kib << 10
-}
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
+)
 
 // Memory is the memory use of a server, in bytes.
 type Memory struct {
@@ -72,7 +57,7 @@ func (p *Plane) Memory(t testing.TB) (m PlaneMemory) {
 }
 
 // memory returns one server's memory use and the text of its metrics.
-func (p *Plane) memory(t testing.TB, c *rest.Config, process *Process) (m Memory, text string) {
+func (p *Plane) memory(t testing.TB, c *rest.Config, process *testchild.Process) (m Memory, text string) {
 	t.Helper()
 	if _, err := get(t.Context(), c, "/debug/pprof/heap?gc=1"); err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -61,10 +62,10 @@ func (p *Plane) RemoveInfra(t testing.TB, name string) {
 	}
 }
 
-// Eventually calls check until it returns nil. The test fails after startTimeout.
+// Eventually calls check until it returns nil. The test fails after testchild.StartTimeout.
 func Eventually(t testing.TB, check func(context.Context) error) {
 	t.Helper()
-	if err := eventually(t.Context(), check); err != nil {
+	if err := testchild.Eventually(t.Context(), check); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -72,7 +73,7 @@ func Eventually(t testing.TB, check func(context.Context) error) {
 // Poll is like Eventually, but returns an error instead of failing the test. The error is the last
 // one from check, or the context's error.
 func Poll(ctx context.Context, check func(context.Context) error) error {
-	return eventually(ctx, check)
+	return testchild.Eventually(ctx, check)
 }
 
 // Available waits until the APIService's Available condition equals want. If want is true, it also

@@ -49,13 +49,4 @@ const (
 
 	// ownerName is the account of the default AtprotoRepo.
 	ownerName = "alice"
-
-	// startTimeout limits the startup of each component. A normal start takes seconds, but the
-	// machine may be heavily loaded.
-	startTimeout = 3 * time.Minute
-	// stopTimeout is the time between SIGTERM and SIGKILL. It equals the Deployment's
-	// terminationGracePeriodSeconds.
-	stopTimeout = 90 * time.Second
-	// poll is the interval between checks while waiting for a condition.
-	poll = 50 * time.Millisecond
 )

@@ -17,9 +17,11 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
@@ -27,7 +29,7 @@ import (
 // Plane is a running control plane.
 type Plane struct {
 	// Etcd, APIServer and ControllerManager are the Kubernetes processes.
-	Etcd, APIServer, ControllerManager *Process
+	Etcd, APIServer, ControllerManager *testchild.Process
 	// Replicas are the infra-apiserver processes.
 	Replicas []*Replica
 	// Balancer distributes connections to the replicas.
@@ -53,13 +55,13 @@ type Plane struct {
 	root       string // the module's root directory
 	net        network
 	claim      io.Closer // the reservation of net, or nil before it is reserved
-	pki        *pki
-	admin      Pair
-	frontProxy Pair // kube-apiserver's client certificate for requests to the replicas
+	pki        *testplane.PKI
+	admin      testplane.Pair
+	frontProxy testplane.Pair // kube-apiserver's client certificate for requests to the replicas
 	clients    *Clients
 	slice      slice
-	spawner    *spawner
-	started    []*Process
+	spawner    *testchild.Spawner
+	started    []*testchild.Process
 	mu         sync.Mutex // guards started
 	loops      sync.WaitGroup
 	running    context.Context //nolint:containedctx // the context of the background loops, which Stop cancels
@@ -71,7 +73,7 @@ func Start(ctx context.Context, o Options) (_ *Plane, err error) {
 	if o.Replicas == 0 {
 		o.Replicas = 2
 	}
-	p := &Plane{options: o, spawner: newSpawner()}
+	p := &Plane{options: o, spawner: testchild.NewSpawner()}
 	p.running, p.end = context.WithCancel(context.Background())
 	defer func() {
 		if err != nil {
@@ -155,18 +157,24 @@ func (p *Plane) prepare() error {
 	if p.net, p.claim, err = newNetwork(); err != nil {
 		return err
 	}
-	if p.pki, err = newPKI(); err != nil {
+	if p.pki, err = testplane.NewPKI(); err != nil {
 		return err
 	}
-	if err := p.pki.write(p.file("pki"), p.net); err != nil {
+	certificates, err := p.pki.Files(p.net.host(apiServerHost), p.net.host(controllerManagerHost))
+	if err != nil {
 		return err
+	}
+	for name, content := range certificates {
+		if err := os.WriteFile(p.pem(name), content, 0o600); err != nil {
+			return err
+		}
 	}
 	return p.identities()
 }
 
 // identities writes the kubeconfigs and creates the admin's clients.
 func (p *Plane) identities() error {
-	for name, user := range map[string]*Pair{"admin": &p.admin, "front-proxy": &p.frontProxy, "kcm": {}} {
+	for name, user := range map[string]*testplane.Pair{"admin": &p.admin, "front-proxy": &p.frontProxy, "kcm": {}} {
 		var err error
 		if user.Cert, err = os.ReadFile(p.pem(name + ".crt")); err != nil {
 			return err
@@ -174,7 +182,7 @@ func (p *Plane) identities() error {
 		if user.Key, err = os.ReadFile(p.pem(name + ".key")); err != nil {
 			return err
 		}
-		if err := writeKubeconfig(p.file(name+".kubeconfig"), p.config(*user)); err != nil {
+		if err := testplane.WriteKubeconfig(p.file(name+".kubeconfig"), p.config(*user)); err != nil {
 			return err
 		}
 	}
@@ -211,7 +219,7 @@ func (p *Plane) owner() *Account { return p.accounts[ownerName] }
 
 // startReplicas starts the replicas and their balancer.
 func (p *Plane) startReplicas(ctx context.Context) error {
-	probe, err := rest.HTTPClientFor(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: p.pki.serving.PEM, ServerName: ServerName}})
+	probe, err := rest.HTTPClientFor(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: p.pki.Serving.PEM, ServerName: ServerName}})
 	if err != nil {
 		return err
 	}
@@ -229,7 +237,7 @@ func (p *Plane) startReplicas(ctx context.Context) error {
 		p.loops.Go(func() { r.watchReadiness(loops) })
 	}
 	p.loops.Go(func() {
-		tick := time.NewTicker(poll)
+		tick := time.NewTicker(testchild.Poll)
 		defer tick.Stop()
 		for {
 			select {
@@ -264,11 +272,11 @@ func (p *Plane) Stop() error {
 	}
 	p.mu.Lock()
 	for _, proc := range slices.Backward(p.started) {
-		testbinary.SaveCoverage(proc.cmd.Process, func() { <-proc.done })
-		proc.kill()
+		testbinary.SaveCoverage(proc.Handle(), func() { <-proc.Done() })
+		proc.Kill()
 	}
 	p.mu.Unlock()
-	p.spawner.close()
+	p.spawner.Close()
 	if p.options.AtEnd != nil && p.dir != "" {
 		errs = append(errs, p.options.AtEnd(p))
 	}

@@ -5,22 +5,24 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 )
 
 // Run starts a program from bin/ and kills it when the test ends. Log(name) returns its output.
-func (p *Plane) Run(t testing.TB, name, program string, args ...string) *Process {
+func (p *Plane) Run(t testing.TB, name, program string, args ...string) *testchild.Process {
 	t.Helper()
 	proc, err := p.start(name, program, args...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(proc.kill)
+	t.Cleanup(proc.Kill)
 	return proc
 }
 
 // start starts a program from bin/. Plane.Stop kills the program if it is still running.
-func (p *Plane) start(name, binary string, args ...string) (*Process, error) {
-	proc, err := p.spawner.start(name, p.file(name+".log"), p.binary(binary), args)
+func (p *Plane) start(name, binary string, args ...string) (*testchild.Process, error) {
+	proc, err := p.spawner.Start(name, p.file(name+".log"), p.binary(binary), args)
 	if err == nil {
 		p.mu.Lock()
 		p.started = append(p.started, proc)

@@ -7,6 +7,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 )
 
 // These are the atproto collections that store deployments.
@@ -65,7 +67,7 @@ func (p *Plane) applyWrites(ctx context.Context, rkeys []string, write func(rkey
 func (p *Plane) Empty(t testing.TB) {
 	t.Helper()
 	// Deletions can fail briefly while writes are in flight or records are not ingested yet.
-	if err := eventually(context.WithoutCancel(t.Context()), p.empty); err != nil {
+	if err := testchild.Eventually(context.WithoutCancel(t.Context()), p.empty); err != nil {
 		t.Error(Explain(err))
 	}
 }

@@ -6,30 +6,26 @@ import (
 	_ "embed"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os/exec"
 	"path/filepath"
 	"text/template"
 	"time"
 
-	apidiscoveryv2 "k8s.io/api/apidiscovery/v2"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// ServerName is the name in the replicas' serving certificate. The aggregator verifies this name
-// regardless of the address that it dials.
-const ServerName = ServiceName + "." + Namespace + ".svc"
+// ServerName is the name in the replicas' serving certificate.
+const ServerName = testplane.ServerName
 
 // APIServices is the resource of APIService objects.
 var APIServices = schema.GroupVersionResource{Group: "apiregistration.k8s.io", Version: "v1", Resource: "apiservices"}
@@ -40,18 +36,12 @@ const APIServiceName = "v1alpha1.socialweb.computer"
 //go:embed service.yaml
 var serviceManifest string
 
-// accountManifests lists the production manifests that define the service accounts. The files are
-// in deployBase. The replicas and controllers have only the permissions that these manifests grant.
-var accountManifests = []string{"namespace.yaml", "namespaces.yaml", "serviceaccount.yaml", "rbac.yaml", "roles.yaml", "controller-rbac.yaml"}
-
-const deployBase = "artifacts/deploy/base"
-
 // account creates the replicas' ServiceAccount and permissions, and writes a kubeconfig with its
 // token.
 func (p *Plane) account(ctx context.Context) error {
 	var args []string
-	for _, name := range accountManifests {
-		args = append(args, "-f", filepath.Join(p.root, filepath.FromSlash(deployBase), name))
+	for _, name := range testplane.AccountManifests {
+		args = append(args, "-f", filepath.Join(p.root, filepath.FromSlash(testplane.DeployBase), name))
 	}
 	if err := p.apply(ctx, nil, args...); err != nil {
 		return err
@@ -62,7 +52,7 @@ func (p *Plane) account(ctx context.Context) error {
 	}
 	c := p.Anonymous()
 	c.BearerTokenFile = token
-	return writeKubeconfig(p.file("replica.kubeconfig"), c)
+	return testplane.WriteKubeconfig(p.file("replica.kubeconfig"), c)
 }
 
 // register creates the Service, EndpointSlice and APIService, and waits until the aggregator serves
@@ -76,7 +66,7 @@ func (p *Plane) register(ctx context.Context) error {
 		return err
 	}
 	p.slice.setWanted(true)
-	return eventually(ctx, func(ctx context.Context) error { return p.availableIs(ctx, true) })
+	return testchild.Eventually(ctx, func(ctx context.Context) error { return p.availableIs(ctx, true) })
 }
 
 // availableIs returns nil if the APIService's Available condition equals want. If want is true,
@@ -89,41 +79,7 @@ func (p *Plane) availableIs(ctx context.Context, want bool) error {
 	if err != nil || !want {
 		return err
 	}
-	return p.served(ctx)
-}
-
-// served returns nil if two conditions hold. The aggregator must forward requests to the replicas,
-// and aggregated discovery must be up to date for this API. Both forwarding and discovery can lag
-// behind the APIService's Available condition.
-func (p *Plane) served(ctx context.Context) error {
-	client, err := rest.HTTPClientFor(p.Config())
-	if err != nil {
-		return err
-	}
-	if err := getOK(ctx, client, p.URL()+"/apis/"+v1alpha1.SchemeGroupVersion.String()); err != nil {
-		return err
-	}
-	a, err := (&testhttp.Client{HTTP: client, Server: p.URL()}).Do(ctx, testhttp.Request{
-		Method: http.MethodGet, Path: "/apis", Header: testhttp.Headers("Accept: application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"),
-	})
-	if err == nil {
-		err = a.Want(http.StatusOK)
-	}
-	if err != nil {
-		return fmt.Errorf("discovery: %w", err)
-	}
-	var all apidiscoveryv2.APIGroupDiscoveryList
-	if err := testhttp.Unmarshal(a.Body, &all); err != nil {
-		return fmt.Errorf("discovery: %w", err)
-	}
-	for _, g := range all.Items {
-		for _, v := range g.Versions {
-			if g.Name == v1alpha1.GroupName && v.Version == v1alpha1.SchemeGroupVersion.Version && v.Freshness == apidiscoveryv2.DiscoveryFreshnessCurrent {
-				return nil
-			}
-		}
-	}
-	return errors.New("the API group is missing or stale in discovery")
+	return testplane.Served(ctx, p.Config(), v1alpha1.SchemeGroupVersion)
 }
 
 // available reads the APIService's Available condition.
@@ -150,7 +106,7 @@ func (p *Plane) service() (io.Reader, error) {
 	var out bytes.Buffer
 	err = t.Execute(&out, map[string]any{
 		"ClusterIP": p.net.host(serviceHost), "Port": servicePort, "TargetPort": replicaPort,
-		"CABundle": base64.StdEncoding.EncodeToString(p.pki.serving.PEM), "Hosting": p.options.Hosting,
+		"CABundle": base64.StdEncoding.EncodeToString(p.pki.Serving.PEM), "Hosting": p.options.Hosting,
 	})
 	return &out, err
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 )
 
 // Replica is one infra-apiserver process with its own address. Only one test at a time may stop and
@@ -25,8 +27,8 @@ type Replica struct {
 	probe *http.Client
 
 	mu      sync.Mutex
-	process *Process // nil until the first start
-	ending  bool     // true after Stop or Kill
+	process *testchild.Process // nil until the first start
+	ending  bool               // true after Stop or Kill
 }
 
 // replicaFlags returns flags that correspond to those of the server's Deployment.
@@ -52,7 +54,7 @@ func (p *Plane) store() string {
 }
 
 // Process returns the replica's most recent process, which may have exited.
-func (r *Replica) Process() *Process {
+func (r *Replica) Process() *testchild.Process {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.process
@@ -62,7 +64,7 @@ func (r *Replica) Process() *Process {
 func (r *Replica) Direct(c *rest.Config) *rest.Config {
 	c = rest.CopyConfig(c)
 	c.Host = "https://" + r.Addr
-	c.TLSClientConfig.CAData = r.plane.pki.serving.PEM
+	c.TLSClientConfig.CAData = r.plane.pki.Serving.PEM
 	c.TLSClientConfig.ServerName = ServerName
 	return c
 }
@@ -77,7 +79,7 @@ func (r *Replica) Start(t testing.TB, flags ...string) {
 }
 
 // Launch starts the replica without waiting for it to become ready.
-func (r *Replica) Launch(t testing.TB, flags ...string) *Process {
+func (r *Replica) Launch(t testing.TB, flags ...string) *testchild.Process {
 	t.Helper()
 	p, err := r.launch(flags...)
 	if err != nil {
@@ -103,11 +105,11 @@ func (r *Replica) Kill(t testing.TB) {
 	if p == nil {
 		return
 	}
-	p.kill()
+	p.Kill()
 	r.leave()
 }
 
-func (r *Replica) launch(flags ...string) (*Process, error) {
+func (r *Replica) launch(flags ...string) (*testchild.Process, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p, err := r.plane.start(r.Name, "infra-apiserver", append(r.plane.replicaFlags(r), flags...)...)
@@ -123,7 +125,7 @@ func (r *Replica) start(ctx context.Context, flags ...string) error {
 	if err != nil {
 		return err
 	}
-	return p.await(ctx, func(ctx context.Context) error {
+	return p.Await(ctx, func(ctx context.Context) error {
 		if !r.plane.Balancer.isReady(r.Addr) {
 			return getOK(ctx, r.probe, "https://"+r.Addr+"/readyz?verbose")
 		}
@@ -172,11 +174,11 @@ func (r *Replica) stop() error {
 	case <-p.Done():
 	}
 	r.leave()
-	if err := p.awaitEnd(); err != nil {
-		return fmt.Errorf("%w; the end of its log:\n%s", err, tail(p.log, 20))
+	if err := p.AwaitEnd(); err != nil {
+		return fmt.Errorf("%w; the end of its log:\n%s", err, p.Tail(20))
 	}
 	if err := p.Err(); err != nil {
-		return fmt.Errorf("%s ended with %w; the end of its log:\n%s", r.Name, err, tail(p.log, 20))
+		return fmt.Errorf("%s ended with %w; the end of its log:\n%s", r.Name, err, p.Tail(20))
 	}
 	return nil
 }
@@ -201,7 +203,7 @@ const (
 // watchReadiness probes the replica and updates the Service, as a kubelet would. A replica that has
 // exited becomes unready immediately.
 func (r *Replica) watchReadiness(ctx context.Context) {
-	tick := time.NewTicker(poll)
+	tick := time.NewTicker(testchild.Poll)
 	defer tick.Stop()
 	var first time.Time // the time of the first consecutive failure
 	for failed := 0; ; {

@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
@@ -20,7 +21,7 @@ func (p *Plane) repo(ctx context.Context) error {
 	if err := p.newRepo(ctx, RepoName, p.owner(), func(r *v1alpha1.AtprotoRepo) { r.Spec.Default = true }); err != nil {
 		return err
 	}
-	return eventually(ctx, func(ctx context.Context) error {
+	return testchild.Eventually(ctx, func(ctx context.Context) error {
 		_, err := p.clients.Infra.SocialwebV1alpha1().Infras().List(ctx, metav1.ListOptions{Limit: 1})
 		return err
 	})
@@ -60,7 +61,7 @@ func (p *Plane) newRepo(ctx context.Context, name string, a *Account, change ...
 	if err != nil {
 		return fmt.Errorf("AtprotoRepo: %w", err)
 	}
-	if err := eventually(ctx, func(ctx context.Context) error {
+	if err := testchild.Eventually(ctx, func(ctx context.Context) error {
 		r, err := repos.Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -96,7 +97,7 @@ func (p *Plane) granted(ctx context.Context, name string, access v1alpha1.RepoAc
 		if err != nil {
 			return err
 		}
-		if err := eventually(ctx, func(ctx context.Context) error {
+		if err := testchild.Eventually(ctx, func(ctx context.Context) error {
 			err := tryRepo(ctx, c.Infra.SocialwebV1alpha1().Infras(), name)
 			if access == v1alpha1.AccessReadWrite {
 				return err
@@ -120,7 +121,7 @@ func tryRepo(ctx context.Context, infras typed.InfraInterface, repo string) erro
 	if err != nil {
 		return err
 	}
-	return eventually(ctx, func(ctx context.Context) error {
+	return testchild.Eventually(ctx, func(ctx context.Context) error {
 		if err := infras.Delete(ctx, o.Name, metav1.DeleteOptions{}); !apierrors.IsNotFound(err) {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/artifacts/kcp"
-	"socialweb.computer/infra-apiserver/test/e2e/harness"
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 )
 
 // TestInit runs `kcp init` in an empty workspace. If prerequisites are missing, the command must
@@ -168,7 +168,7 @@ func (p *provider) checkForeignExports(url string) {
 // others.
 func (p *provider) checkShardCertificates(url string) {
 	p.Helper()
-	untrusted, err := harness.NewAuthority("nobody")
+	untrusted, err := testplane.NewAuthority("nobody")
 	if err != nil {
 		p.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func (p *provider) checkShardCertificates(url string) {
 
 // certificateFlags issues a client certificate. It returns the flags that make `kcp init` use this
 // certificate as the shard certificate.
-func (p *provider) certificateFlags(a *harness.Authority, name string) []string {
+func (p *provider) certificateFlags(a *testplane.Authority, name string) []string {
 	p.Helper()
 	pair, err := a.Client(name, "system:masters")
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"testing"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
@@ -14,13 +15,13 @@ var plane *harness.Plane
 
 // endpointAuthority signs the shard endpoint's serving certificate, which is issued for localhost.
 // shardAuthority signs the shards' client certificates.
-var endpointAuthority, shardAuthority *harness.Authority
+var endpointAuthority, shardAuthority *testplane.Authority
 
 func TestMain(m *testing.M) {
-	var pair harness.Pair
+	var pair testplane.Pair
 	var err error
-	if shardAuthority, err = harness.NewAuthority("shards"); err == nil {
-		endpointAuthority, err = harness.NewAuthority("door")
+	if shardAuthority, err = testplane.NewAuthority("shards"); err == nil {
+		endpointAuthority, err = testplane.NewAuthority("door")
 	}
 	if err == nil {
 		pair, err = endpointAuthority.Serving("localhost", "127.0.0.1")

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/cert"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
@@ -97,7 +98,7 @@ func TestFrontProxyAuthority(t *testing.T) {
 	t.Parallel()
 	g := plane.Guest(t, harness.GuestOptions{})
 	harness.Eventually(t, g.Ready)
-	authority, err := harness.NewAuthority("next-front-proxy")
+	authority, err := testplane.NewAuthority("next-front-proxy")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +157,7 @@ type proxy struct {
 	path   string
 }
 
-func proxied(t *testing.T, g *harness.Guest, pair harness.Pair) proxy {
+func proxied(t *testing.T, g *harness.Guest, pair testplane.Pair) proxy {
 	t.Helper()
 	c := g.Direct(plane.ConfigWith(pair))
 	client, err := rest.HTTPClientFor(c)
@@ -179,7 +180,7 @@ func (p proxy) get(ctx context.Context, query string) (*http.Response, error) {
 
 // proxyStatus returns a function that imitates the front proxy. The function sends a request on a
 // new connection, and returns the status code. It returns 0 if there is no response.
-func proxyStatus(t *testing.T, g *harness.Guest, pair harness.Pair) func(context.Context) int {
+func proxyStatus(t *testing.T, g *harness.Guest, pair testplane.Pair) func(context.Context) int {
 	t.Helper()
 	return func(ctx context.Context) int {
 		p := proxied(t, g, pair)

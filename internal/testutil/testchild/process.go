@@ -1,4 +1,5 @@
-package harness
+// Package testchild runs the programs of a control plane as child processes that cannot outlive their parent.
+package testchild
 
 import (
 	"bytes"
@@ -15,13 +16,25 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// spawner starts processes that cannot outlive the test binary. The kernel kills such a process as
-// soon as its parent thread exits. A single goroutine therefore starts all processes. That
-// goroutine stays locked to its thread until the spawner is closed.
-type spawner struct{ work chan func() }
+const (
+	// StartTimeout limits the startup of each component. A normal start takes seconds, but the
+	// machine may be heavily loaded.
+	StartTimeout = 3 * time.Minute
+	// stopTimeout is the time between SIGTERM and SIGKILL. It equals the Deployment's
+	// terminationGracePeriodSeconds.
+	stopTimeout = 90 * time.Second
+	// Poll is the interval between checks while waiting for a condition.
+	Poll = 50 * time.Millisecond
+)
 
-func newSpawner() *spawner {
-	s := &spawner{make(chan func())}
+// Spawner starts processes that cannot outlive this program. The kernel kills such a process as
+// soon as its parent thread exits. A single goroutine therefore starts all processes. That
+// goroutine stays locked to its thread until the Spawner is closed.
+type Spawner struct{ work chan func() }
+
+// NewSpawner returns a Spawner, which the caller must close.
+func NewSpawner() *Spawner {
+	s := &Spawner{make(chan func())}
 	go func() {
 		runtime.LockOSThread() // The thread is never unlocked, so it exits with the goroutine.
 		for f := range s.work {
@@ -31,7 +44,8 @@ func newSpawner() *spawner {
 	return s
 }
 
-func (s *spawner) close() { close(s.work) }
+// Close kills the processes that are still running.
+func (s *Spawner) Close() { close(s.work) }
 
 // Process is a child process of the control plane. A goroutine waits for it to exit.
 type Process struct {
@@ -41,8 +55,8 @@ type Process struct {
 	err       error
 }
 
-// start starts a program and appends its output to the log file.
-func (s *spawner) start(name, log, binary string, args []string) (*Process, error) {
+// Start starts a program and appends its output to the log file.
+func (s *Spawner) Start(name, log, binary string, args []string) (*Process, error) {
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -69,6 +83,9 @@ func (s *spawner) start(name, log, binary string, args []string) (*Process, erro
 // PID returns the process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
+// Handle returns the operating system's handle of the process.
+func (p *Process) Handle() *os.Process { return p.cmd.Process }
+
 // Done returns a channel that is closed when the process has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
@@ -78,8 +95,8 @@ func (p *Process) Err() error {
 	return p.err
 }
 
-// exitError describes the exit status as an error, even if the exit code is 0.
-func (p *Process) exitError() error {
+// ExitError describes the exit status as an error, even if the exit code is 0.
+func (p *Process) ExitError() error {
 	if p.err == nil {
 		return errors.New("exit status 0")
 	}
@@ -89,56 +106,58 @@ func (p *Process) exitError() error {
 // Signal sends a signal to the process. It does nothing if the process has exited.
 func (p *Process) Signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
-// kill sends SIGKILL to the process group and waits for the process to exit.
-func (p *Process) kill() {
+// Kill sends SIGKILL to the process group and waits for the process to exit.
+func (p *Process) Kill() {
 	_ = syscall.Kill(-p.PID(), syscall.SIGKILL) // The process may have exited already.
 	<-p.done
 }
 
-// stop shuts the process down with SIGTERM. It returns an error if the process had to be killed.
-func (p *Process) stop() error {
+// Stop shuts the process down with SIGTERM. It returns an error if the process had to be killed.
+func (p *Process) Stop() error {
 	p.Signal(syscall.SIGTERM)
-	return p.awaitEnd()
+	return p.AwaitEnd()
 }
 
-// awaitEnd waits until the process exits. The process must already have received SIGTERM. awaitEnd
+// AwaitEnd waits until the process exits. The process must already have received SIGTERM. AwaitEnd
 // sends no second SIGTERM, because that would abort the graceful shutdown.
-func (p *Process) awaitEnd() error {
+func (p *Process) AwaitEnd() error {
 	select {
 	case <-p.done:
 		return nil
 	case <-time.After(stopTimeout):
-		p.kill()
+		p.Kill()
 		return fmt.Errorf("%s did not end within %s after SIGTERM", p.name, stopTimeout)
 	}
 }
 
-// await calls check until it returns nil. If the process exits or the wait times out, the error
+// Await calls check until it returns nil. If the process exits or the wait times out, the error
 // includes the end of the process's log.
-func (p *Process) await(ctx context.Context, check func(context.Context) error) error {
-	err := eventually(ctx, func(ctx context.Context) error {
+func (p *Process) Await(ctx context.Context, check func(context.Context) error) error {
+	err := Eventually(ctx, func(ctx context.Context) error {
 		select {
 		case <-p.done:
-			return fatal{fmt.Errorf("the process exited: %w", p.exitError())}
+			return fatal{fmt.Errorf("the process exited: %w", p.ExitError())}
 		default:
 			return check(ctx)
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("%s is not ready: %w; the end of its log:\n%s", p.name, err, tail(p.log, 30))
+		return fmt.Errorf("%s is not ready: %w; the end of its log:\n%s", p.name, err, p.Tail(30))
 	}
 	return nil
 }
 
-// fatal wraps an error to make eventually() stop retrying.
 type fatal struct{ error }
 
-// eventually calls check until it returns nil or startTimeout expires.
-func eventually(ctx context.Context, check func(context.Context) error) error {
+// Fatal returns an error that makes Eventually stop retrying.
+func Fatal(err error) error { return fatal{err} }
+
+// Eventually calls check until it returns nil or StartTimeout expires.
+func Eventually(ctx context.Context, check func(context.Context) error) error {
 	var last error
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
 	defer cancel()
-	err := wait.PollUntilContextCancel(ctx, poll, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextCancel(ctx, Poll, true, func(ctx context.Context) (bool, error) {
 		err := check(ctx)
 		if f := (fatal{}); errors.As(err, &f) {
 			return false, f.error
@@ -154,9 +173,9 @@ func eventually(ctx context.Context, check func(context.Context) error) error {
 	return err
 }
 
-// tail returns the last lines of a file for use in an error message.
-func tail(file string, lines int) string {
-	b, err := os.ReadFile(file)
+// Tail returns the last lines of the process's log for use in an error message.
+func (p *Process) Tail(lines int) string {
+	b, err := os.ReadFile(p.log)
 	if err != nil {
 		return err.Error()
 	}

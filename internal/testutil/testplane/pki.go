@@ -1,4 +1,4 @@
-package harness
+package testplane
 
 import (
 	"crypto/ecdsa"
@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"math/big"
 	"net"
-	"os"
-	"path/filepath"
 	"time"
 
 	"k8s.io/client-go/util/cert"
@@ -94,7 +92,8 @@ func sign(template, parent *x509.Certificate, key, signer *ecdsa.PrivateKey) (*x
 	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 126)); err != nil {
 		return nil, err
 	}
-	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
+	// Nothing renews the certificates, so they do not expire (RFC 5280, section 4.1.2.5).
+	template.NotBefore, template.NotAfter = time.Unix(0, 0), time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
 	if err != nil {
 		return nil, err
@@ -102,15 +101,16 @@ func sign(template, parent *x509.Certificate, key, signer *ecdsa.PrivateKey) (*x
 	return x509.ParseCertificate(der)
 }
 
-// pki contains the control plane's certificate authorities. The authorities are independent, so a
+// PKI contains the control plane's certificate authorities. The authorities are independent, so a
 // certificate that one has signed cannot be verified with another.
-type pki struct {
-	cluster, frontProxy, serving *Authority
+type PKI struct {
+	Cluster, FrontProxy, Serving *Authority
 }
 
-func newPKI() (*pki, error) {
-	var p pki
-	for name, a := range map[string]**Authority{"cluster": &p.cluster, "front-proxy": &p.frontProxy, "infra-apiserver-serving": &p.serving} {
+// NewPKI returns new authorities.
+func NewPKI() (*PKI, error) {
+	var p PKI
+	for name, a := range map[string]**Authority{"cluster": &p.Cluster, "front-proxy": &p.FrontProxy, "infra-apiserver-serving": &p.Serving} {
 		var err error
 		if *a, err = NewAuthority(name); err != nil {
 			return nil, fmt.Errorf("authority %s: %w", name, err)
@@ -119,38 +119,34 @@ func newPKI() (*pki, error) {
 	return &p, nil
 }
 
-// write puts the certificates of all programs into dir, as NAME.crt and NAME.key.
-func (p *pki) write(dir string, n network) error {
-	files := map[string][]byte{"ca.crt": p.cluster.PEM, "front-proxy-ca.crt": p.frontProxy.PEM, "serving-ca.crt": p.serving.PEM}
+// Files issues the certificates of all programs, and returns them as the files NAME.crt and NAME.key.
+func (p *PKI) Files(apiServerIP, controllerManagerIP string) (map[string][]byte, error) {
+	files := map[string][]byte{"ca.crt": p.Cluster.PEM, "front-proxy-ca.crt": p.FrontProxy.PEM, "serving-ca.crt": p.Serving.PEM}
 	pairs := map[string]func() (Pair, error){
 		"apiserver": func() (Pair, error) {
-			return p.cluster.Serving("kubernetes.default.svc", "kubernetes.default", "kubernetes", n.host(apiServerHost))
+			return p.Cluster.Serving("kubernetes.default.svc", "kubernetes.default", "kubernetes", apiServerIP)
 		},
 		"kcm-serving": func() (Pair, error) {
-			return p.cluster.Serving("kube-controller-manager", n.host(controllerManagerHost))
+			return p.Cluster.Serving("kube-controller-manager", controllerManagerIP)
 		},
-		"front-proxy": func() (Pair, error) { return p.frontProxy.Client("front-proxy-client") },
-		"admin":       func() (Pair, error) { return p.cluster.Client("admin", "system:masters") },
-		"kcm":         func() (Pair, error) { return p.cluster.Client("system:kube-controller-manager") },
-		"serving":     func() (Pair, error) { return p.serving.Serving(ServerName) },
+		"front-proxy": func() (Pair, error) { return p.FrontProxy.Client("front-proxy-client") },
+		"admin":       func() (Pair, error) { return p.Cluster.Client("admin", "system:masters") },
+		"kcm":         func() (Pair, error) { return p.Cluster.Client("system:kube-controller-manager") },
+		"serving":     func() (Pair, error) { return p.Serving.Serving(ServerName) },
 	}
 	for name, issue := range pairs {
 		pair, err := issue()
 		if err != nil {
-			return fmt.Errorf("certificate %s: %w", name, err)
+			return nil, fmt.Errorf("certificate %s: %w", name, err)
 		}
 		files[name+".crt"], files[name+".key"] = pair.Cert, pair.Key
 	}
 	// Service account tokens can be signed with any key pair.
-	accounts, err := p.cluster.Client("service-accounts")
+	accounts, err := p.Cluster.Client("service-accounts")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	files["sa.key"], files["sa.pub"] = accounts.Key, accounts.Cert
-	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			return err
-		}
-	}
-	return nil
+	files["ca.key"], err = keyutil.MarshalPrivateKeyToPEM(p.Cluster.key)
+	return files, err
 }
