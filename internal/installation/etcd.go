@@ -24,7 +24,7 @@ const maxSocketPath = 90
 const maxTempDir = 107 - len("/infra-etcd-4294967295/client.sock")
 
 // urlListSyntax contains the characters that etcd misreads in the URL of a socket.
-const urlListSyntax = ",;&+%#?"
+const urlListSyntax = `,;&+%#?"`
 
 // Etcd is a running single-member etcd. It listens only on Unix sockets, so that only the current
 // user can reach it.
@@ -62,7 +62,7 @@ func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 	}
 	client := url.URL{Scheme: "unix", Path: filepath.Join(sockets, "client.sock")}
 	peer := url.URL{Scheme: "unix", Path: filepath.Join(sockets, "peer.sock")}
-	e.endpoint = client.String()
+	e.endpoint = "unix://" + client.Path // etcd's client does not decode an escaped character, such as a space.
 
 	config := etcdConfig(dir, client, peer)
 	config.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newEtcdLogger(dir))
