@@ -80,6 +80,43 @@ run: programs ## Start the dev server: etcd, PDS, API server, controllers and gu
 	@hack/check-user-namespaces.sh || true
 	@exec bin/infra-apiserver dev --guests=local $(ARGS)
 
+# A directory that already has kube-apiserver and kube-controller-manager, which run-cluster otherwise builds.
+KUBERNETES_DIR ?=
+# zsh does not expand the tilde in an argument of make.
+KUBERNETES_PATH = $(patsubst ~/%,$(HOME)/%,$(or $(KUBERNETES_DIR),bin))
+CLUSTER_PROGRAMS := kube-apiserver kube-controller-manager
+KCP_REMEDY := Download kcp v0.32.3 from https://github.com/kcp-dev/kcp/releases, and put it on your PATH.
+
+.PHONY: run-cluster run-kcp
+run-cluster run-kcp: GUEST_PROGRAMS := infra-guest
+run-cluster: cluster-programs devcluster ## Start a real kube-apiserver with this server behind its APIService (KUBERNETES_DIR=…, ARGS=--help)
+	@hack/check-user-namespaces.sh || true
+	@exec bin/devcluster cluster --kubernetes-dir "$(KUBERNETES_PATH)" $(ARGS)
+
+run-kcp: kcp-program devcluster ## Start the kcp on your PATH, with a workspace that binds this server's APIExport (ARGS=--help)
+	@hack/check-user-namespaces.sh || true
+	@exec bin/devcluster kcp $(ARGS)
+
+.PHONY: cluster-programs
+cluster-programs:
+ifeq ($(KUBERNETES_DIR),)
+	@test -e bin/kube-controller-manager || printf '%s\n' \
+	  "The first start builds Kubernetes $(KUBE_VERSION) from source, which takes up to 20 minutes on two cores, and 4 GB of cache." \
+	  "To skip that, set KUBERNETES_DIR to a directory with kube-apiserver and kube-controller-manager from https://kubernetes.io/releases/download/."
+	@$(MAKE) --no-print-directory --silent bin/kubectl $(addprefix bin/,$(CLUSTER_PROGRAMS))
+else
+	@for program in $(CLUSTER_PROGRAMS); do test -x "$(KUBERNETES_PATH)/$$program" || \
+	  { echo "KUBERNETES_DIR $(KUBERNETES_DIR) has no executable $$program: add it, or omit the variable to build it from source." >&2; exit 1; }; done
+endif
+
+.PHONY: kcp-program
+kcp-program:
+	@command -v kcp >/dev/null || { echo "The program kcp is missing. $(KCP_REMEDY)" >&2; exit 1; }
+
+.PHONY: devcluster
+devcluster: programs
+	$(FAST_GC) $(GO) build -ldflags '-s -w' -o bin/ ./hack/devcluster
+
 .PHONY: build
 build: programs ## Build the server, the controller, the plugin, the agent and the providers' helpers: bin/
 
@@ -131,8 +168,8 @@ reference: build ## Regenerate only the references of conditions, fields and fla
 	$(GO) run ./hack/refdocs bin docs/reference
 
 .PHONY: clean
-clean: ## Remove the build output and the dev server's data, but not Go's caches
-	rm -rf bin dist hack/bin .cache .infra test/pds/node_modules test/webapps/node_modules $(WEB)/node_modules $(dir $(XTERM))
+clean: ## Remove the build output and the dev servers' data, but not Go's caches
+	rm -rf bin dist hack/bin .cache .infra .infra-cluster .infra-kcp test/pds/node_modules test/webapps/node_modules $(WEB)/node_modules $(dir $(XTERM))
 
 ##@ Test
 
@@ -223,7 +260,9 @@ gate-tools: $(XTERM)
 
 # Each slow suite belongs to one group. A group skips the suites that have passed on this commit.
 CODE_SUITES := cross race fuzz
-SERVER_SUITES := test-integration verify-monitoring e2e-control-planes e2e-oldest-kubernetes e2e-helm
+# Nothing here builds or downloads kcp, so the summary lists its suite as left out if the program is missing.
+KCP_SUITE = $(shell command -v kcp >/dev/null || echo -)e2e-kcp
+SERVER_SUITES = test-integration verify-monitoring e2e-control-planes e2e-oldest-kubernetes e2e-helm $(KCP_SUITE)
 CONTROLLER_SUITES := simulation e2e-backups
 WEB_SUITES := e2e-console e2e-webapps
 MACHINE_SUITES := e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
@@ -234,7 +273,7 @@ test-code: ## Run the slow suites cross, race and fuzz
 	@$(RUN_SUITES) $(CODE_SUITES)
 
 .PHONY: test-server
-test-server: ## Run the slow suites test-integration, verify-monitoring, e2e-control-planes, e2e-oldest-kubernetes and e2e-helm
+test-server: ## Run the slow suites test-integration, verify-monitoring, e2e-control-planes, e2e-oldest-kubernetes, e2e-helm and e2e-kcp
 	@$(RUN_SUITES) $(SERVER_SUITES)
 
 .PHONY: test-controllers
@@ -313,12 +352,13 @@ screenshot: $(BROWSER) ## Regenerate the README's screenshot, docs/console.png
 	TEST_README_SCREENSHOT=$(CURDIR)/docs/console.png $(E2E_TEST) -run '^TestOverview$$' ./test/console
 
 .PHONY: e2e
-e2e: ## Run all end-to-end suites below, or some packages of them (PKGS=…)
+e2e: ## Run all end-to-end suites below except e2e-kcp, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
 e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-webapps e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
 e2e: $(if $(filter ./test/console ./internal/testutil/testbrowser,$(E2E_PKGS)),$(BROWSER))
+e2e: $(if $(filter ./test/devcluster,$(E2E_PKGS)),devcluster)
 e2e: $(if $(filter ./test/webapps,$(E2E_PKGS)),needs-webapps $(BROWSER) $(WEBAPPS) $(VITE))
 e2e: $(if $(filter ./internal/backup/% ./test/e2e/backups,$(E2E_PKGS)),needs-test bin/weed)
 e2e: $(if $(filter ./test/services ./test/standalone,$(E2E_PKGS)),bin/miniflux.app)
@@ -328,8 +368,12 @@ e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(fi
 endif
 
 .PHONY: e2e-guests
-e2e-guests: $(CONTROL_PLANE) ## Request, use and release real guests through a real control plane
-	$(E2E_TEST) ./test/e2e/guests ./test/e2e/recovery
+e2e-guests: $(CONTROL_PLANE) devcluster ## Request, use and release real guests through a real control plane, and follow the README on run-cluster
+	$(E2E_TEST) ./test/e2e/guests ./test/e2e/recovery ./test/devcluster
+
+.PHONY: e2e-kcp
+e2e-kcp: kcp-program needs-test user-namespaces devcluster bin/kubectl $(REFERENCE_PDS) ## Run TestKCP, and follow the README on run-kcp (requires kcp on the PATH)
+	TEST_KCP=1 $(E2E_TEST) -p 1 -run '^TestKCP$$' ./test/kcp ./test/devcluster
 
 .PHONY: e2e-console
 e2e-console: needs-test $(BROWSER) ## Check every screen of the console in Chromium (TEST_SCREENSHOTS=/some/directory saves them)

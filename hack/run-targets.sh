@@ -5,6 +5,7 @@
 #
 # A target with the prefix + runs in the background, beside the targets that follow it. Its output
 # is printed at the end. An earlier target must build the files that concurrent targets share.
+# A target with the prefix - is not run, and the summary lists it as left out.
 #
 # With --resume, the run continues after a failure. It keeps each target's log and results in
 # .cache/results/COMMIT, and skips the targets that have passed there.
@@ -67,6 +68,7 @@ for target in "$@"; do
   case $target in
     # Without the trap, a background command ignores Ctrl-C.
     +*) (trap - INT QUIT; run "${target#+}") >"$work/$target.log" 2>&1 & ;;
+    -*) printf '%-22s left out: to see what it requires, run make %s\n' "${target#-}" "${target#-}" >>"$work/summary" ;;
     *) run "$target" ;;
   esac
 done

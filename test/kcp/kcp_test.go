@@ -5,10 +5,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -24,42 +22,18 @@ import (
 
 	kcpartifacts "socialweb.computer/infra-apiserver/artifacts/kcp"
 	"socialweb.computer/infra-apiserver/internal/kcp/setup"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdevcluster"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 	v1alpha1client "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
-)
-
-// These environment variables point TestKCP to a real kcp.
-const (
-	// This variable contains the path of a workspace administrator's kubeconfig. The test creates a
-	// provider workspace and a consumer workspace below that administrator's workspace.
-	kcpKubeconfig = "KCP_KUBECONFIG"
-	// This variable contains the URL of the test's server, such as
-	// https://127.0.0.1:7443/services/infra. The shards connect to this URL, so it must start with
-	// their --shard-virtual-workspace-url. The server listens on loopback, at the URL's port.
-	kcpURL = "KCP_URL"
-	// This variable contains the path of a CA file. The CAs in that file must have signed the
-	// shards' client certificate (--shard-client-cert-file).
-	kcpShardCA = "KCP_SHARD_CLIENT_CA_FILE"
-	// This variable contains the path of a data directory that `infra-apiserver dev` created. The
-	// test uses only the directory's CA, which signs the server's certificate. The shards must
-	// trust that CA: set their --shard-virtual-workspace-ca-file to the directory's pki/ca.crt.
-	kcpDataDir = "KCP_DATA_DIR"
 )
 
 // TestKCP tests the server behind a real kcp. It sets up the workspace that provides the APIExport,
 // and binds the export in a second workspace. Other tests use a simulated shard, and this test
 // repeats their checks.
 func TestKCP(t *testing.T) {
-	file := os.Getenv(kcpKubeconfig)
-	if file == "" {
-		t.Skipf("%s is not set (doc.go explains how to build kcp). TestManyWorkspaces and TestThroughAFront replay the requests of its shards", kcpKubeconfig)
-	}
-	for _, v := range []string{kcpURL, kcpShardCA, kcpDataDir} {
-		if os.Getenv(v) == "" {
-			t.Fatalf("%s is empty: see its comment", v)
-		}
-	}
-	config, err := clientcmd.BuildConfigFromFlags("", file)
+	kcp := testdevcluster.NewKCP(t)
+	kcp.Start(t)
+	config, err := clientcmd.BuildConfigFromFlags(fmt.Sprintf("https://127.0.0.1:%d/clusters/root", kcp.Port), kcp.Kubeconfig())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,15 +44,10 @@ func TestKCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { utilnet.CloseIdleConnectionsFor(ofKCP) })
-	u, err := url.Parse(os.Getenv(kcpURL))
-	if err != nil {
-		t.Fatal(err)
-	}
-	port, err := strconv.Atoi(u.Port())
-	if err != nil {
-		t.Fatal(err)
-	}
-	e := newEnvAt(t, envOptions{data: signedAs(t, os.Getenv(kcpDataDir)), shardCA: os.Getenv(kcpShardCA), port: port, accounts: 4})
+	// The test has its own server. kcp forwards requests only to a URL that begins with its own.
+	port := 10*kcp.Port + 9
+	serverURL := fmt.Sprintf("https://127.0.0.1:%d%s", port, prefix)
+	e := newEnvAt(t, envOptions{data: signedAs(t, kcp.DataDir), shardCA: filepath.Join(kcp.DataDir, "pki", "ca.crt"), port: port, accounts: 4})
 
 	suffix := utilrand.String(5)
 	universal := map[string]any{"name": "universal", "path": "root"}
@@ -90,7 +59,7 @@ func TestKCP(t *testing.T) {
 	setUp := func() string {
 		var out bytes.Buffer
 		report, err := setup.Init(t.Context(), setup.Options{
-			Config: ofProvider, URLs: []string{u.String()}, CABundle: authorities, Export: setup.DefaultExport, Timeout: setup.DefaultTimeout, Out: &out,
+			Config: ofProvider, URLs: []string{serverURL}, CABundle: authorities, Export: setup.DefaultExport, Timeout: setup.DefaultTimeout, Out: &out,
 		})
 		if err != nil || len(report.Faults) > 0 {
 			t.Fatalf("kcp init: %v, %+v\n%s", err, report, out.String())

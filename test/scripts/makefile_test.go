@@ -80,3 +80,26 @@ func TestAPackageRequiresOnlyWhatItsTestsStart(t *testing.T) {
 		require.Equal(t, want, string(out), dir)
 	}
 }
+
+func TestMissingProgramsAreNamedBeforeAnyBuild(t *testing.T) {
+	t.Parallel()
+	require.FileExists(t, "../../Makefile")
+	path := t.TempDir() // It lacks both kcp and go.
+	for _, name := range []string{"bash", "make"} {
+		program, err := exec.LookPath(name)
+		require.NoError(t, err)
+		require.NoError(t, os.Symlink(program, filepath.Join(path, name)))
+	}
+	for args, want := range map[string]string{
+		"run-kcp":                          "https://github.com/kcp-dev/kcp/releases",
+		"e2e-kcp":                          "https://github.com/kcp-dev/kcp/releases",
+		"run-cluster KUBERNETES_DIR=/none": "/none has no executable kube-apiserver",
+		"--dry-run test-all":               " -e2e-kcp ",
+	} {
+		cmd := exec.CommandContext(t.Context(), "make", strings.Fields(args)...)
+		cmd.Dir, cmd.Env = "../..", []string{"PATH=" + path}
+		out, _ := cmd.CombinedOutput()
+		require.Contains(t, string(out), want)
+		require.NotContains(t, string(out), "go build")
+	}
+}
