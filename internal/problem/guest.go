@@ -102,6 +102,7 @@ func (g *guest) problems() []Problem {
 	}
 	for i := range problems {
 		if problems[i].replaces {
+			g.addLocalLimits(&problems[i])
 			g.addReplacement(&problems[i])
 		}
 	}
@@ -132,6 +133,16 @@ func (g *guest) adaptToProject(p *Problem) {
 func (p *Problem) preferStoredData() {
 	p.Remedy = "This guest started empty, and the storage has the data of another one. Copy what you need from this guest, and replace it with one that gets that data"
 	p.Command, p.Then = p.command("stage NAME"), [][]string{p.command("request NAME")}
+}
+
+// addLocalLimits begins the remedy for a failed script with what no script can do in a local guest.
+func (g *guest) addLocalLimits(p *Problem) {
+	if g.current == nil || !compute.Local(g.current) {
+		return
+	}
+	otherwise := strings.ToLower(p.Remedy[:1]) + p.Remedy[1:]
+	p.Remedy = "A local guest cannot install packages or run systemd. If the script needs either, use a host that offers containers or virtual machines, " +
+		"such as a dev server with --guests=container. Otherwise, " + otherwise
 }
 
 // addReplacement completes the remedy for a failed script. It prints the commands that end the guest only after

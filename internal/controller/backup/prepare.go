@@ -2,10 +2,12 @@ package backup
 
 import (
 	"context"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -34,10 +36,22 @@ func (p *pass) prepare(ctx context.Context) error {
 		return err
 	}
 	if result.State != guest.Prepared {
-		return problemf(v1alpha1.ReasonPrepareFailed, "data.prepare failed: %.600s; see `kubectl infra logs cc/%s`, and correct the script", result.Message, p.c.Name)
+		return p.prepareFailed(result.Message)
 	}
 	p.data().Prepared = true
 	return nil
+}
+
+// prepareFailed describes the failure of the script. In a local guest, even a correct script can fail.
+func (p *pass) prepareFailed(cause string) *problem {
+	if !strings.HasPrefix(cause, "data.prepare ") {
+		cause = "data.prepare failed: " + cause
+	}
+	advice := "correct the script"
+	if compute.Local(p.c) {
+		advice = "use a container or a virtual machine if the script installs packages"
+	}
+	return problemf(v1alpha1.ReasonPrepareFailed, "%.600s; see `kubectl infra logs cc/%s`, and %s", cause, p.c.Name, advice)
 }
 
 // secretForPrepare returns the Secret that the script receives, or nil. The spec names a Secret only if its

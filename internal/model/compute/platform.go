@@ -18,6 +18,9 @@ func Platform(c *v1alpha1.ComputeContract) v1alpha1.GuestPlatform {
 	return p
 }
 
+// Local reports whether a guest is known to be only a process, which uses the programs of its host.
+func Local(c *v1alpha1.ComputeContract) bool { return Platform(c).Isolation == "process" }
+
 // WrongPlatform reports whether a guest is known to lack the architecture or the isolation that a spec requires.
 func WrongPlatform(spec *v1alpha1.ComputeContractSpec, guest *v1alpha1.ComputeContract) bool {
 	p := Platform(guest)
