@@ -1,14 +1,9 @@
-# A standalone contract for a fulfiller to claim. Set spec.release to release it. It is deleted
-# one hour after it becomes Released or Failed.
+# One guest without a deployment, with the host's default image and size. Set spec.release to end
+# the guest. The object is deleted one hour after it becomes Released or Failed.
 apiVersion: socialweb.computer/v1alpha1
 kind: ComputeContract
 metadata:
   name: scratch
 spec:
-  vmName: scratch.example
-  image: https://images.example/debian-13.qcow2
-  resources:
-    cpu: "2"
-    memory: 4Gi
-    storage: 20Gi
+  vmName: scratch
   ttlSecondsAfterFinished: 3600

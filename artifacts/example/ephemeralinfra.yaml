@@ -1,16 +1,17 @@
-# A deployment that ends when its contract is released or fails, or after two hours at most. Any
-# remaining guest is then released, and the object and its record are deleted.
+# A job that ends when its guest powers itself off, or after ten minutes at most. The object then
+# remains for an hour, so that you can read the output with `kubectl infra logs hello`.
 apiVersion: socialweb.computer/v1alpha1
 kind: EphemeralInfra
 metadata:
-  name: nightly-build
+  name: hello
 spec:
-  description: Builds what changed today
-  ttlSeconds: 7200
-  endWhen: Complete
+  private: true
+  ttlSeconds: 600
+  ttlSecondsAfterFinished: 3600
   contracts:
-  - name: builder
+  - name: job
     state: Requested
     userData: |
       #cloud-config
-      runcmd: [[/usr/bin/make, all]]
+      runcmd: [echo Hello from a guest]
+      power_state: {mode: poweroff}

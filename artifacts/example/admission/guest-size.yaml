@@ -1,4 +1,5 @@
 # Rejects requests for guests with more than 8 CPUs. If a contract omits cpu, the host chooses.
+# Apply it to a cluster. The dev server and the standalone service have no admission policies.
 #
 # This policy enforces the limit. Every guest requires a new ComputeContract, even if the request
 # comes from an edit of the record. The size of a ComputeContract is immutable, so the policy matches

@@ -51,11 +51,9 @@ func TestExamples(t *testing.T) {
 		})
 	}
 	plane.Granted(t, "mine", v1alpha1.AccessReadWrite)
-	// The cluster already has another default AtprotoRepo, so these examples must refer to their
+	// The cluster already has another default AtprotoRepo, so the public example must refer to its
 	// AtprotoRepo by name.
-	for _, name := range []string{"infra.yaml", "ephemeralinfra.yaml"} {
-		all[name] += "  record:\n    repoRef:\n      name: mine\n"
-	}
+	all["infra.yaml"] += "  record:\n    repoRef:\n      name: mine\n"
 	kinds := map[string]bool{}
 	for name, text := range all {
 		for line := range strings.Lines(text) {
@@ -82,6 +80,11 @@ func examples(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	templates, err := filepath.Glob(filepath.Join(plane.Manifest(".."), "example", "templates", "*.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files = append(files, templates...)
 	out := map[string]string{}
 	for _, file := range files {
 		b, err := os.ReadFile(file)

@@ -109,6 +109,11 @@ func examples(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	templates, err := filepath.Glob(filepath.Join(plane.Manifest(".."), "example", "templates", "*.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files = append(files, templates...)
 	for _, file := range files {
 		b, err := os.ReadFile(file)
 		if err != nil {
