@@ -1,15 +1,9 @@
 package kubectl
 
 import (
-	"context"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,10 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
+	"socialweb.computer/infra-apiserver/internal/testutil/testtranscript"
 )
-
-// pageTimeout ends a transcript whose loop waits in vain.
-const pageTimeout = 5 * time.Minute
 
 func readPage(t *testing.T, path string) string {
 	t.Helper()
@@ -37,28 +29,10 @@ func startWithGuests(t *testing.T, checkout string) *testkubectl.Kubectl {
 	return withPlugin(t, server.Kubectl(t))
 }
 
-// followPage runs a page's transcripts in one shell, against a new server. They must print what the
-// page shows, where an ellipsis stands for any text.
+// followPage runs a page's transcripts against a new server.
 func followPage(t *testing.T, path, checkout string) {
 	t.Helper()
-	var transcript, script strings.Builder
-	for _, match := range regexp.MustCompile("(?s)```console\n(.*?)```").FindAllStringSubmatch(readPage(t, path), -1) {
-		transcript.WriteString(match[1])
-	}
-	for _, match := range typedCommand.FindAllStringSubmatch(transcript.String(), -1) {
-		fmt.Fprintln(&script, match[1])
-	}
-	require.NotEmpty(t, script.String())
-
 	k := startWithGuests(t, checkout)
-	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
-	defer cancel()
-	shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script.String())
-	shell.Dir = checkout
-	shell.Env = k.Command(ctx).Env
-	shell.WaitDelay = time.Minute
-	out, err := shell.CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	shown := regexp.QuoteMeta(typedCommand.ReplaceAllString(transcript.String(), ""))
-	require.Regexp(t, "^"+strings.ReplaceAll(shown, "…", ".*")+"$", string(out))
+	shell := testtranscript.Shell{Dir: checkout, Env: k.Command(t.Context()).Env}
+	testtranscript.Read(t, path, "").Follow(t, shell)
 }
