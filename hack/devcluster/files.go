@@ -88,17 +88,19 @@ func newCertificates() (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	for name, user := range map[string]struct{ name, group string }{
-		"shard":     {"system:kcp:shard:root", "system:masters"},
-		"kcp-admin": {"kcp-admin", "system:kcp:admin"},
-	} {
-		pair, err := pki.Cluster.Client(user.name, user.group)
-		if err != nil {
-			return nil, err
-		}
-		files[name+".crt"], files[name+".key"] = pair.Cert, pair.Key
+	admin, err := pki.Cluster.Client("kcp-admin", "system:kcp:admin")
+	if err != nil {
+		return nil, err
 	}
-	return files, nil
+	files["kcp-admin.crt"], files["kcp-admin.key"] = admin.Cert, admin.Key
+	// The server accepts no administrator from the CA of the shards.
+	shards, err := testplane.NewAuthority("shards")
+	if err != nil {
+		return nil, err
+	}
+	shard, err := shards.Client("system:kcp:shard:root", "system:masters")
+	files["shard-ca.crt"], files["shard.crt"], files["shard.key"] = shards.PEM, shard.Cert, shard.Key
+	return files, err
 }
 
 // clientOf returns the configuration of a client that presents one of the certificates to a server.

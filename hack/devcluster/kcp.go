@@ -91,7 +91,7 @@ func (k kcp) configureServer() (err error) {
 		"--tls-private-key-file=" + k.pem("apiserver.key"),
 		"--workspaces",
 		"--kcp-kubeconfig=" + k.kubeconfig("infra-apiserver"),
-		"--kcp-shard-client-ca-file=" + k.pem("ca.crt"),
+		"--kcp-shard-client-ca-file=" + k.pem("shard-ca.crt"),
 		"--credentials-kcp-namespace=" + metav1.NamespaceDefault,
 	}
 	k.controllerFlags = []string{"--workspaces", "--kcp-kubeconfig=" + k.kubeconfig("infra-apiserver"), "--events=false"}

@@ -24,8 +24,8 @@ import (
 )
 
 func main() {
-	// SIGPIPE would otherwise end the program before it has stopped the guests.
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // A closed output must not end the program while its guests run.
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	o, err := parseOptions(os.Args[1:])
 	if err == nil {
 		err = run(ctx, o)

@@ -47,7 +47,7 @@ func TestKCP(t *testing.T) {
 	// The test has its own server. kcp forwards requests only to a URL that begins with its own.
 	port := 10*kcp.Port + 9
 	serverURL := fmt.Sprintf("https://127.0.0.1:%d%s", port, prefix)
-	e := newEnvAt(t, envOptions{data: signedAs(t, kcp.DataDir), shardCA: filepath.Join(kcp.DataDir, "pki", "ca.crt"), port: port, accounts: 4})
+	e := newEnvAt(t, envOptions{data: signedAs(t, kcp.DataDir), shardCA: filepath.Join(kcp.DataDir, "pki", "shard-ca.crt"), port: port, accounts: 4})
 
 	suffix := utilrand.String(5)
 	universal := map[string]any{"name": "universal", "path": "root"}
