@@ -18,6 +18,9 @@ import (
 // kindFile marks a data directory, because one control plane cannot use the data of another.
 const kindFile = "control-plane"
 
+// portFile contains the port of the last start.
+const portFile = "port"
+
 // file returns a path in the data directory.
 func (o *options) file(elements ...string) string {
 	return filepath.Join(o.dataDir, filepath.Join(elements...))
@@ -43,12 +46,15 @@ func (o *options) claimDataDir() (*installation.Lock, error) {
 	return lock, nil
 }
 
-// prepareFiles creates the directories and the certificates.
+// prepareFiles creates the directories and the certificates, and saves the port.
 func (o *options) prepareFiles() error {
 	for _, dir := range []string{"logs", "kubeconfigs", "backups"} {
 		if err := os.MkdirAll(o.file(dir), 0o700); err != nil {
 			return err
 		}
+	}
+	if err := installation.WritePrivate(o.file(portFile), fmt.Appendln(nil, o.port)); err != nil {
+		return err
 	}
 	return o.ensureCertificates()
 }

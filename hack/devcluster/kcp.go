@@ -111,7 +111,6 @@ func (k kcp) export(ctx context.Context) (string, error) {
 		Config:  provider,
 		URLs:    []string{k.server.Host + "/services/infra"},
 		Export:  setup.DefaultExport,
-		Force:   true, // The port may have changed.
 		Timeout: testchild.StartTimeout,
 		Out:     io.Discard,
 	})

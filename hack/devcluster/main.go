@@ -7,6 +7,7 @@
 //	admin.kubeconfig  the administrator of the cluster, or of the workspace that binds the export
 //	pds.json          the account, as in the directory of `make run`
 //	control-plane     the kind of the control plane that uses the directory
+//	port              its port
 //	logs/             the log of each program, for this start and the previous one
 //	kubeconfigs/      the identities of the programs
 //	backups/, etcd/, guests/, kcp/, pds/, pki/

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
 	"path/filepath"
 
@@ -53,7 +54,7 @@ func parseOptions(args []string) (*options, error) {
 	o := &options{kind: kind(args[0])}
 	flags := pflag.NewFlagSet("make run-"+args[0]+" ARGS=…", pflag.ContinueOnError)
 	flags.StringVar(&o.dataDir, "data-dir", ".infra-"+args[0], "Directory for all persistent data.")
-	port := flags.Int("port", int(defaultPorts[o.kind]), "Port of the control plane on 127.0.0.1. The other components append a digit to it.")
+	port := flags.Int("port", int(defaultPorts[o.kind]), "Port of the control plane on 127.0.0.1. The other components append a digit to it. The data directory remembers it.")
 	if o.kind == kindCluster {
 		flags.StringVar(&o.kubernetesDir, "kubernetes-dir", "bin", "Directory with kube-apiserver and kube-controller-manager. make sets it to KUBERNETES_DIR.")
 	}
@@ -70,7 +71,25 @@ func parseOptions(args []string) (*options, error) {
 	}
 	o.port = uint16(*port) //nolint:gosec // its range is checked above
 	o.dataDir, err = filepath.Abs(o.dataDir)
-	return o, err
+	if err != nil {
+		return nil, err
+	}
+	return o, o.recallPort(flags.Changed("port"))
+}
+
+// recallPort keeps the addresses of the previous start, unless the user has chosen others.
+func (o *options) recallPort(chosen bool) error {
+	var previous uint16
+	saved, _ := os.ReadFile(o.file(portFile)) // The first start has none.
+	_, _ = fmt.Sscan(string(saved), &previous)
+	switch {
+	case previous == 0:
+	case !chosen:
+		o.port = previous
+	case o.kind == kindKCP && o.port != previous:
+		return fmt.Errorf("--port %d: kcp has stored the port %d in its objects: omit the flag, or delete %s to start over", o.port, previous, o.dataDir)
+	}
+	return nil
 }
 
 func (o *options) planeAddress() netip.AddrPort { return netip.AddrPortFrom(loopback, o.port) }

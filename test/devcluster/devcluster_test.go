@@ -30,6 +30,11 @@ func TestCluster(t *testing.T) {
 	rbac := testtranscript.Read(t, readme, "In a cluster, or behind kcp")
 	rbac.After("kubectl create clusterrolebinding", "until kubectl auth can-i list infras -A --as=reader; do sleep 1; done").Follow(t, c.Shell)
 	checkRestart(t, c, server)
+
+	c.Port = testdevcluster.FreePort(t)
+	c.Start(t)
+	requireGuest(t, c)
+	c.Run(t, "kubectl delete infra kept")
 }
 
 func TestKCP(t *testing.T) {
@@ -38,10 +43,7 @@ func TestKCP(t *testing.T) {
 	testtranscript.Walkthrough(t, readme).Follow(t, c.Shell)
 	testtranscript.Read(t, "../../docs/kcp.md", "Try it on one machine").Follow(t, c.Shell)
 	checkRestart(t, c, server)
-
-	c.Port = testdevcluster.FreePort(t)
-	c.Start(t)
-	requireGuest(t, c)
+	require.Contains(t, c.Run(t, "! bin/devcluster kcp --port=6500"), "kcp has stored the port")
 }
 
 // checkRestart stops the server with Ctrl-C, starts it again, and lets one of its programs crash.
@@ -55,9 +57,11 @@ func checkRestart(t *testing.T, c *testdevcluster.Checkout, server testdevcluste
 	require.NoError(t, err, output)
 	require.Empty(t, c.Processes())
 
+	c.Port = 0
 	server = c.Start(t)
 	require.Equal(t, kubeconfig, c.Run(t, `cat "$KUBECONFIG"`))
 	requireGuest(t, c)
+	c.Run(t, "kubectl infra create second")
 
 	for pid, line := range c.Processes() {
 		if strings.Contains(line, "/bin/infra-controller ") {

@@ -32,7 +32,7 @@ const nobody = 65534
 type Checkout struct {
 	// Shell has the variables of the README's export line.
 	testtranscript.Shell
-	// DataDir is the data directory. Port is the port of the control plane.
+	// DataDir is the data directory. Port is the port of the control plane, or 0 to omit that flag.
 	DataDir string
 	Port    int
 
@@ -127,7 +127,11 @@ type Server struct {
 // Start returns when the program has printed the line "ready". The end of the test stops it.
 func (c *Checkout) Start(t testing.TB) Server {
 	t.Helper()
-	cmd := c.Command(context.WithoutCancel(t.Context()), fmt.Sprintf("exec bin/devcluster %s --port=%d", c.kind, c.Port))
+	script := "exec bin/devcluster " + c.kind
+	if c.Port != 0 {
+		script += fmt.Sprint(" --port=", c.Port)
+	}
+	cmd := c.Command(context.WithoutCancel(t.Context()), script)
 	var errorOutput strings.Builder
 	cmd.Stderr = &errorOutput
 	output, err := cmd.StdoutPipe()
