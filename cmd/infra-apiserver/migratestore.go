@@ -55,6 +55,9 @@ func migrateStore(ctx context.Context, m *apiserver.StoreMigration, dataDir stri
 	if _, err := os.Stat(filepath.Join(dataDir, "etcd")); err != nil {
 		return 0, fmt.Errorf("--data-dir %q: contains no etcd data: specify the directory that dev was started with: %w", dataDir, err)
 	}
+	if err := installation.CheckOwner(dataDir); err != nil {
+		return 0, err
+	}
 	lock, err := installation.AcquireLock(dataDir)
 	if err != nil {
 		return 0, err

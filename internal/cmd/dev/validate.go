@@ -53,6 +53,9 @@ func (o *Options) Validate() error {
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
+	if err := installation.CheckOwner(o.DataDir); err != nil {
+		return err
+	}
 	return installation.CheckDataDir(o.DataDir)
 }
 
