@@ -37,6 +37,8 @@ type Components struct {
 	Offer string
 	// Summary describes the guests. It is printed when the controllers have started.
 	Summary string
+	// ShareKubeconfig, if set, is called with the path of the kubeconfig before the server starts.
+	ShareKubeconfig func(path string)
 	// Ready, if set, is called once everything has started.
 	Ready func(Info)
 }
@@ -76,6 +78,9 @@ func (in *Installation) Serve(ctx context.Context, c Components) (err error) {
 		return info.Kubeconfig, WriteKubeconfig(info.Kubeconfig, info.Server, pki)
 	}); err != nil {
 		return err
+	}
+	if c.ShareKubeconfig != nil {
+		c.ShareKubeconfig(info.Kubeconfig)
 	}
 
 	ctx, running := newRunGroup(ctx)

@@ -46,6 +46,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 	defer func() { err = errors.Join(err, p.close()) }()
 
 	c := o.components(p)
+	c.ShareKubeconfig = func(path string) { o.shareWithSudoUser(ctx, p, path) }
 	defer func() { err = errors.Join(err, c.Controllers.Providers.Close()) }()
 	if o.Guests != "" {
 		if err := o.addGuests(ctx, p, &c); err != nil {
