@@ -2,7 +2,6 @@ package sandbox
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"syscall"
 
@@ -40,7 +39,7 @@ func Enter(hostname string) error {
 	}
 	for _, step := range steps {
 		if err := step.do(); err != nil {
-			return fmt.Errorf("%w: %s: %w", ErrRefused, step.what, err)
+			return refused(step.what, err)
 		}
 	}
 	go endWithParent()

@@ -84,7 +84,7 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	err = cmd.Start()
 	_ = inside.Close() // only read
 	if err != nil {
-		return 0, fmt.Errorf("%w: namespaces: %w", ErrRefused, err)
+		return 0, namespacesRefused(err)
 	}
 	ended := make(chan struct{})
 	defer close(ended)

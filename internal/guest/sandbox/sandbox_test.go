@@ -178,6 +178,9 @@ func TestRefused(t *testing.T) {
 	if !errors.As(err, &exit) || exit.ExitCode() != sandbox.ExitRefused || strings.Count(string(out), "\n") != 1 {
 		t.Errorf("got %v and %q, want ExitRefused and one line of output", err, out)
 	}
+	if !strings.Contains(string(out), "sysctl -w user.max_user_namespaces=") || strings.Contains(string(out), "no space") {
+		t.Errorf("got %q, want the remedy, and nothing about a full disk", out)
+	}
 }
 
 // BenchmarkLogin measures the time from starting a new guest to logging in.
