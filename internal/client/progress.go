@@ -88,5 +88,8 @@ func (c *Client) AwaitReady(ctx context.Context, t Target, report func(Progress)
 		}
 		return p.ready, err
 	}})
+	if err != nil && current != nil && ctx.Err() == nil {
+		err = fmt.Errorf("%w%s", err, c.offerFaultLine(ctx, current))
+	}
 	return current, err
 }

@@ -67,7 +67,7 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 		return nil, err
 	}
 	if answer.Status.Endpoint == nil {
-		return nil, fmt.Errorf("%s has no guest yet: %s", g, g.waitAdvice())
+		return nil, fmt.Errorf("%s has no guest yet: %s", g, c.noGuestAdvice(ctx, g, name))
 	}
 	a, err := NewSSHAccess(&answer.Status)
 	if err != nil {

@@ -73,7 +73,7 @@ func (c *Client) awaitAll(ctx context.Context, d *Deployment, goals []Goal, time
 }
 
 // NotReadyReason returns text to append to an error message. The text is the message of the
-// deployment's Ready=False condition. It is empty if there is no such condition.
+// deployment's Ready=False condition, and any fault of an offer that explains it. It is empty if there is no such condition.
 func (c *Client) NotReadyReason(ctx context.Context, t Target) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
@@ -82,7 +82,7 @@ func (c *Client) NotReadyReason(ctx context.Context, t Target) string {
 		return ""
 	}
 	if ready := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionReady); ready != nil && ready.Status == metav1.ConditionFalse {
-		return ": " + printable.Line(ready.Message)
+		return ": " + printable.Line(ready.Message) + c.offerFaultLine(ctx, d)
 	}
 	return ""
 }

@@ -116,6 +116,8 @@ func TestRunReportsAHostThatCannotStartGuests(t *testing.T) {
 	require.Equal(t, 1, r.code, r.err)
 	require.Contains(t, r.err, "no guest was provided: ")
 	require.Contains(t, r.err, "SandboxUnavailable (the host cannot isolate guests")
-	require.NotContains(t, r.err, "/host/path")
+	public, offer, _ := strings.Cut(r.err, "computeoffer/local cannot start guests: ")
+	require.NotContains(t, public, "/host/path")
+	require.Contains(t, offer, "/host/path", "this user may read the offer")
 	require.NotContains(t, r.err, "provided no guest within")
 }
