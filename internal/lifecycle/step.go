@@ -19,6 +19,8 @@ const (
 	messageWithheld = "waiting for approval through the API: the contract changed in the record after the recipient of its Secret was approved"
 	messageLeaves   = "waiting for the previous ComputeContract to be deleted"
 	messageFull     = "the deployment has too many ComputeContracts; waiting for those of removed contracts to be deleted"
+	messageUserData = "userData has failed; see kubectl infra status for the cause"
+	messagePrepare  = "data.prepare has failed; see kubectl infra status for the cause"
 )
 
 // maxMessage limits the length of a contract's message, in bytes.
@@ -373,6 +375,9 @@ func (s step) show(p v1alpha1.ContractPhase, message string) result {
 // mirror returns a result with the given phase and the ComputeContract's winner, receipt and message.
 func (s step) mirror(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) result {
 	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Winner: cc.Status.Winner, Message: truncateMessage(cc.Status.Message)}
+	if next.Message == "" {
+		next.Message = scriptFailure(cc, p)
+	}
 	if cc.Status.Receipt != nil {
 		next.Receipt = cc.Status.Receipt.URI
 	}
@@ -381,6 +386,20 @@ func (s step) mirror(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) res
 		r.current = cc
 	}
 	return r
+}
+
+// scriptFailure returns a fixed sentence if a script of the guest has failed, and otherwise "". The condition's own
+// message can quote the guest's output, which must not reach the public record.
+func scriptFailure(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) string {
+	switch {
+	case p != v1alpha1.ContractPhaseRequesting && p != v1alpha1.ContractPhaseDeployed:
+		return ""
+	case compute.Reason(cc, v1alpha1.ConditionConfigured) == v1alpha1.ReasonUserDataFailed:
+		return messageUserData
+	case compute.Reason(cc, v1alpha1.ConditionRestored) == v1alpha1.ReasonPrepareFailed:
+		return messagePrepare
+	}
+	return ""
 }
 
 func truncateMessage(message string) string { return truncate(message, maxMessage) }
