@@ -57,6 +57,7 @@ type repoStorage struct {
 	closeKCP func() // closes the connections to kcp; nil without kcp
 	recovery *recoveryapi.Server
 	handles  *atproto.Handles
+	monitor  *etcdstore.RevisionMonitor
 }
 
 var _ Storage = (*repoStorage)(nil)
@@ -86,6 +87,7 @@ func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *
 		usage:    tracker,
 		recovery: safeguards,
 		handles:  atproto.NewHandles(o.identities()),
+		monitor:  &etcdstore.RevisionMonitor{Keys: keys},
 	}
 	safeguards.Hub, safeguards.Locker, safeguards.Secrets = s.Hub, s.Locker, s.Secrets
 	return s
@@ -102,6 +104,11 @@ func (s *repoStorage) Decorator(resource schema.GroupResource) generic.StorageDe
 		inner = withQuotas(inner, s.etcd)
 	}
 	return withinQuota(inner, s.usage)
+}
+
+// Healthz implements Storage.
+func (s *repoStorage) Healthz() error {
+	return errors.Join(s.monitor.Err(), s.Hub.Healthz())
 }
 
 // Ready implements Storage.
@@ -130,6 +137,12 @@ func (s *repoStorage) Run(ctx context.Context, loopback *restclient.Config) erro
 		s.recovery.ExpireTombstones(ctx)
 		return nil
 	})
+	if s.options.Etcd == nil { // An embedded etcd restarts with this process, and pgetcd detects a loss itself.
+		g.Go(func() error {
+			s.monitor.Run(ctx)
+			return nil
+		})
+	}
 	if watcher != nil {
 		g.Go(func() error {
 			watcher.Run(ctx)

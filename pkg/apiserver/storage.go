@@ -26,7 +26,7 @@ type Storage interface {
 	// Run does the storage's background work until ctx is canceled. loopback is a client config for
 	// this server.
 	Run(ctx context.Context, loopback *restclient.Config) error
-	// Healthz returns an error while the storage's background work is stalled.
+	// Healthz returns an error while the storage's background work is stalled, or after the store has lost writes.
 	Healthz() error
 	// Ready returns an error until the storage can serve its objects.
 	Ready() error
