@@ -130,6 +130,7 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 	if len(faults) > 0 {
 		return nil, invalid(faults)
 	}
+	keepByteOrderMarks(d.Contracts, p.spec.Contracts)
 	p.spec.Description, p.spec.Contracts = d.Description, d.Contracts
 	if p.ephemeral != nil {
 		p.ephemeral.TTLSeconds, p.ephemeral.EndWhen = d.TTLSeconds, d.EndWhen
