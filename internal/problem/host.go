@@ -42,6 +42,9 @@ func (w *Workspace) PausedHere(s Subject) bool {
 // reasonOfferEnding means that a deleted offer waits for its guests to end.
 const reasonOfferEnding = "Ending"
 
+// reasonUnknownClaimant means that the account hosts guests that are older than its offer.
+const reasonUnknownClaimant = "UnknownClaimant"
+
 // ofHost returns the problems of the workspace's offers, and of the guests that it hosts.
 func (w *Workspace) ofHost() (problems []Problem) {
 	for i := range w.Offers {
@@ -68,10 +71,15 @@ func ofOffer(o *hosting.ComputeOffer) (problems []Problem) {
 		if c.Type == hosting.ConditionIsolated || c.Reason == reasonOfferEnding || full && c.Type == shortage.ConditionDiskAvailable {
 			continue
 		}
-		problems = append(problems, Problem{
+		p := Problem{
 			Subject: s, Reason: c.Reason, Severity: Warning, Message: c.Message, Since: c.LastTransitionTime.Time,
 			Remedy: "Remove the cause, and check the offer", Command: s.command("host"),
-		})
+		}
+		if c.Reason == reasonUnknownClaimant {
+			p.Remedy = "If this installation still has the guests' disks, give the guests to this offer"
+			p.Command = []string{"rebuild", "--offer", o.Name}
+		}
+		problems = append(problems, p)
 	}
 	return problems
 }

@@ -121,6 +121,7 @@ func (s *site) apply() (*Plan, map[string]error) {
 
 func (s *site) Observe(_ context.Context, f *recoverplan.Facts) (*Offer, error) {
 	f.DID, f.Offer, f.History, f.Infras, f.Contracts, f.Answering = alice, "new", s.facts.History, s.facts.Infras, s.facts.Contracts, s.facts.Answering
+	f.Hosted = s.facts.Hosted
 	return s.offer, nil
 }
 

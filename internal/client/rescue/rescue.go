@@ -107,6 +107,9 @@ func (r *Rescue) Plan(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	draft, err := recoverplan.New(&p.facts, r.Options)
+	if running, ok := errors.AsType[*recoverplan.RunningError](err); ok {
+		return nil, explainRunning(running, offer)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +160,7 @@ func (p *Plan) Refusal() error {
 	case p.Has(recoverplan.Unusable) && !slices.ContainsFunc(p.Items, func(item recoverplan.Item) bool { return item.State.Recovered() }):
 		return errors.New("no guest can return: see the plan above")
 	}
-	return nil
+	return p.requireNames()
 }
 
 func (p *Plan) warnf(format string, args ...any) {

@@ -87,9 +87,7 @@ func (o *recoverOptions) run(ctx context.Context, f *factory) error {
 	r, live := &o.rescue, &rescue.Live{Client: c}
 	r.Installation, r.Storage, r.Location, r.CompleteProject = live, c.Recovery(), secretRef(o.secret), compose.CompleteSecret
 	plan, err := o.plan(ctx)
-	if running, ok := errors.AsType[*recoverplan.RunningError](err); ok {
-		return fmt.Errorf("nothing was changed, because %w, and two installations must never serve one contract.\n%s", running, changeServersAdvice)
-	} else if err != nil {
+	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if err := o.printPlan(ctx, f, plan); err != nil {
@@ -125,12 +123,6 @@ func (o *recoverOptions) run(ctx context.Context, f *factory) error {
 	}
 	return nil
 }
-
-const changeServersAdvice = `To change servers without losing a write:
-  1. On the earlier machine, run "kubectl infra stop NAME" for each guest, which takes a last backup.
-  2. There, run "sudo systemctl disable --now infra-apiserver".
-  3. Here, run this command again, and then "kubectl infra start NAME" for each guest.
-If those guests run on this machine, run "kubectl infra rebuild --offer NAME" first.`
 
 // plan asks for the key only if the installation's own keys leave a repository locked.
 func (o *recoverOptions) plan(ctx context.Context) (plan *rescue.Plan, err error) {
