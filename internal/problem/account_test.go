@@ -20,3 +20,19 @@ func TestOnlyAnInstallationWithoutGuestsSuggestsARecovery(t *testing.T) {
 	w.Repos[0].Status.Conditions = nil
 	require.False(t, w.GuestsAreElsewhere())
 }
+
+func TestAnAnswerOfThePDSIsNotBlamedOnTheNetwork(t *testing.T) {
+	for _, tc := range []struct{ condition, reason, want string }{
+		{"Reachable=False", "AccountInactive", "deactivated"},
+		{"Authorized=False", "AccountInactive", "deactivated"},
+		{"Reachable=False", "NotFound", "deleted"},
+		{"Reachable=False", "RateLimited", "rate limit"},
+		{"Authorized=False", "RateLimited", "rate limit"},
+		{"Reachable=False", "AddressRefused", "--allow-private-addresses"},
+		{"Reachable=False", "Unavailable", "Check your network"},
+	} {
+		problems := List(withCondition(onAccount, tc.condition, tc.reason), now)
+		require.Len(t, problems, 1)
+		require.Contains(t, problems[0].Remedy, tc.want)
+	}
+}

@@ -74,7 +74,15 @@ var (
 		{condition: health.ConditionReconciling, reason: health.Unobserved().Reason, after: patience, severity: Critical, remedy: "Start the controllers"},
 	}
 	loginRules = []rule{
+		{condition: v1alpha1.ConditionReachable, reason: "AccountInactive", severity: Critical, remedy: inactiveRemedy},
+		{condition: v1alpha1.ConditionReachable, reason: "RateLimited", severity: Critical, remedy: rateLimitRemedy},
+		{condition: v1alpha1.ConditionReachable, reason: "NotFound", severity: Critical,
+			remedy: "The account was not found. If it has moved, remove or correct spec.pds. If it was deleted, connect a new account, and use the command recover"},
+		{condition: v1alpha1.ConditionReachable, reason: "AddressRefused", severity: Critical,
+			remedy: "The PDS has a private address. Start the server with --allow-private-addresses (standalone: allowPrivateAddresses)"},
 		{condition: v1alpha1.ConditionReachable, status: isFalse, severity: Critical, remedy: "Check your network and the account's PDS"},
+		{condition: v1alpha1.ConditionAuthorized, reason: "AccountInactive", severity: Critical, remedy: inactiveRemedy},
+		{condition: v1alpha1.ConditionAuthorized, reason: "RateLimited", severity: Critical, remedy: rateLimitRemedy},
 		{condition: v1alpha1.ConditionAuthorized, status: isFalse, severity: Critical, remedy: loginRemedy},
 		{condition: v1alpha1.ConditionReady, status: isFalse, harmless: []string{"AccessWithdrawn"}, severity: Critical,
 			remedy: "Check the AtprotoRepo's conditions and the account's PDS"},
@@ -97,6 +105,10 @@ var (
 )
 
 const deliveryRemedy = "Check the URL and its receiver. The delivery is retried within five minutes"
+
+const inactiveRemedy = "The account is deactivated, suspended or taken down. Activate it at its PDS, or ask the PDS's operator. If it has moved, remove or correct spec.pds"
+
+const rateLimitRemedy = "Wait until the PDS resets its rate limit, and stop other programs that use up that limit"
 
 const loginRemedy = "Log in again with `infra-apiserver standalone login`, or in a cluster, correct the account's Secret in the credentials namespace or run `kubectl infra login`"
 
