@@ -78,6 +78,8 @@ func (s *Server) Handler() http.Handler {
 		w.Header().Set("Access-Control-Allow-Origin", "*")
 		nsid, isXRPC := strings.CutPrefix(r.URL.Path, "/xrpc/")
 		switch {
+		case r.Method == http.MethodOptions:
+			servePreflight(w, r)
 		case nsid == "_health":
 			writeJSON(w, http.StatusOK, object{"version": "devpds"})
 		case isXRPC:
@@ -88,6 +90,18 @@ func (s *Server) Handler() http.Handler {
 			http.NotFound(w, r)
 		}
 	})
+}
+
+// servePreflight lets a web page of any origin make its request, as the reference PDS does.
+func servePreflight(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Access-Control-Allow-Methods", "GET,HEAD,PUT,PATCH,POST,DELETE")
+	h.Set("Access-Control-Max-Age", "86400")
+	h.Set("Vary", "Access-Control-Request-Headers")
+	if requested := r.Header.Get("Access-Control-Request-Headers"); requested != "" {
+		h.Set("Access-Control-Allow-Headers", requested)
+	}
+	w.WriteHeader(http.StatusNoContent)
 }
 
 // serveXRPC runs one call and writes its response.
