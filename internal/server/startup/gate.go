@@ -192,9 +192,12 @@ func names(needs []Dependency) []string {
 	return out
 }
 
-// reasons returns the dependencies that are currently missing.
+// reasons returns what the server is waiting for. After its dependencies, that is its own initialization.
 func (g *Gate) reasons() []unmetDependency {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if len(g.missing) == 0 {
+		return []unmetDependency{{name: "initialization", err: PublicError("the API is not installed yet")}}
+	}
 	return slices.Clone(g.missing)
 }

@@ -241,3 +241,17 @@ func TestPortHandover(t *testing.T) {
 		t.Error("the port is still open after the last server stopped")
 	}
 }
+
+func TestTheHandlerHasAReasonAfterTheLastDependency(t *testing.T) {
+	gate := NewGate(testingclock.NewFakeClock(time.Now()))
+	if err := gate.Wait(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{"/apis", "/readyz"} {
+		w := httptest.NewRecorder()
+		gate.Handler(codecs()).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, http.NoBody))
+		if !strings.Contains(w.Body.String(), "initialization") {
+			t.Errorf("%s: got %q, want a reason", path, w.Body)
+		}
+	}
+}
