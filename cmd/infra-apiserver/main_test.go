@@ -132,7 +132,7 @@ func TestCommandLine(t *testing.T) {
 		{[]string{"--help"}, 0, []string{"serve", "dev"}},
 		{[]string{"serve", "--help"}, 0, []string{"--etcd-servers", "--requestheader-client-ca-file", "--credentials-dir", "--workspaces", "--tls-cert-file"}},
 		{[]string{"dev", "--help"}, 0, []string{"--data-dir", "--pds", "--secure-port"}},
-		{[]string{"serve"}, 1, []string{"--etcd-servers must be specified", "--kubeconfig is empty"}},
+		{[]string{"serve"}, 1, []string{"set --etcd-servers", "--kubeconfig is empty"}},
 		{[]string{"serve", "--feature-gates=Nope=true"}, 1, []string{"feature gate", "Nope"}},
 		{[]string{"serve", "extra"}, 1, []string{"extra"}},
 		{[]string{"nothing"}, 1, []string{"unknown command"}},

@@ -76,7 +76,7 @@ func TestRefusalsOfServe(t *testing.T) {
 	valid := []string{"serve", "--etcd-servers=http://127.0.0.1:1", "--kubeconfig=" + some}
 	with := func(flags ...string) []string { return append(valid[:len(valid):len(valid)], flags...) }
 	for _, r := range []refusal{
-		{[]string{"serve", "--kubeconfig=" + some}, []string{"--etcd-servers must be specified"}},
+		{[]string{"serve", "--kubeconfig=" + some}, []string{"set --etcd-servers"}},
 		{[]string{"serve", "--kubeconfig=" + some, "--etcd-servers=127.0.0.1:2379"}, []string{"--etcd-servers", `"127.0.0.1:2379"`, "use a value such as https://"}},
 		{[]string{"serve", "--etcd-servers=http://127.0.0.1:1"}, []string{"--kubeconfig is empty", "specify the kubeconfig"}},
 		{[]string{"preflight"}, []string{"--kubeconfig is empty", "specify the kubeconfig"}},
@@ -171,5 +171,12 @@ func TestRefusalsOfDev(t *testing.T) {
 	}
 	if left, err := filepath.Glob(filepath.Join(data, "*")); err != nil || strings.Contains(strings.Join(left, " "), "etcd") {
 		t.Errorf("the data directory contains %v (error: %v), want no etcd data", left, err)
+	}
+}
+
+func TestAMissingStoreIsReportedOnce(t *testing.T) {
+	out, err := command(t.Context(), "serve").CombinedOutput()
+	if err == nil || strings.Count(string(out), "--etcd-servers") != 1 {
+		t.Errorf("got %v and %q, want one error about the store", err, out)
 	}
 }

@@ -144,11 +144,11 @@ func (o *Options) Validate() error {
 	return utilerrors.NewAggregate(errs)
 }
 
-// validateGeneric runs the upstream validation, but does not require etcd servers if a database is
-// configured.
+// validateGeneric runs the upstream validation, but does not require etcd servers, because
+// checkDatabase reports a missing store.
 func (o *Options) validateGeneric() []error {
 	r := *o.Recommended
-	if o.Database != "" && r.Etcd != nil {
+	if r.Etcd != nil && len(r.Etcd.StorageConfig.Transport.ServerList) == 0 {
 		etcd := *r.Etcd
 		etcd.StorageConfig.Transport.ServerList = []string{"the database"}
 		r.Etcd = &etcd
