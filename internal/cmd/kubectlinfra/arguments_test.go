@@ -86,7 +86,7 @@ func TestSCPRefusesTwoGuests(t *testing.T) {
 
 func TestUnknownCommandsGetSuggestions(t *testing.T) {
 	for command, want := range map[string]string{
-		"shell dev": "ssh", "info dev": "tree", "launch --name dev": "create", "lsit -o wide": "list", "host evcit a --now": "evict",
+		"get infras": "list", "shell dev": "ssh", "info dev": "tree", "launch --name dev": "create", "lsit -o wide": "list", "host evcit a --now": "evict",
 	} {
 		assert.Regexp(t, "^error: unknown command .*; similar commands: .*"+want, runOffline(t, strings.Fields(command)...).err)
 	}

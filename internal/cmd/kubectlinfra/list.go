@@ -24,7 +24,7 @@ func newList(f *factory, s Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "list [NAME...]",
 		Aliases:    []string{"ls"},
-		SuggestFor: []string{"info", "ps"},
+		SuggestFor: []string{"get", "info", "ps"},
 		Short:      "List your guests",
 		Long: "List the guests of all Infras and EphemeralInfras, with one row for each contract. Every command accepts the names " +
 			"in the first column. With --ephemeral, only the guests of EphemeralInfras are listed.\n\n" +
