@@ -25,6 +25,7 @@ func newRoot(ctx context.Context) *cobra.Command {
 	root.SetContext(ctx)
 	root.AddCommand(newServe(), newPreflight(), newDev(), standalone.NewCommand(), newEtcdCertificates(), newMigrateStore(), newKCP())
 	units.Lenient(root)
+	flagsections.Wrap(root)
 	return root
 }
 

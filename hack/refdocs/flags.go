@@ -76,10 +76,10 @@ func link(text, command string) string {
 }
 
 // help runs a command with --help. The output does not depend on the program's path or on the
-// caller's environment.
+// caller's environment, and is not wrapped.
 func help(ctx context.Context, dir string, command []string) (string, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(dir, command[0])) //nolint:gosec // a program of this project
-	cmd.Args, cmd.Env = slices.Concat(command, []string{"--help"}), []string{"HOME=~"}
+	cmd.Args, cmd.Env = slices.Concat(command, []string{"--help"}), []string{"HOME=~", "COLUMNS=0"}
 	out, err := cmd.CombinedOutput()
 	// Without a subcommand, infra-guest prints its usage and exits with status 2.
 	var exit *exec.ExitError

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+
+	"socialweb.computer/infra-apiserver/internal/util/flagsections"
 )
 
 // commandGroup is a section in the list of commands.
@@ -51,7 +53,7 @@ func printUsage(cmd *cobra.Command, groups []commandGroup) {
 	for _, g := range groups {
 		g.print(w)
 	}
-	fmt.Fprintf(w, "\nFlags:\n%s\n", cmd.LocalNonPersistentFlags().FlagUsages())
+	fmt.Fprintf(w, "\nFlags:\n%s\n", cmd.LocalNonPersistentFlags().FlagUsagesWrapped(flagsections.Width()))
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(w, "Use \"%s COMMAND --help\" for the details of a command.\n", cmd.CommandPath())
 	}

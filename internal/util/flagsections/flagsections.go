@@ -49,7 +49,7 @@ func Print(w io.Writer, flags *pflag.FlagSet, sections []Section) {
 			sets.FlagSet(sectionOf(f.Name, sections)).AddFlag(f)
 		}
 	})
-	cliflag.PrintSections(w, sets, 0)
+	cliflag.PrintSections(w, sets, Width())
 }
 
 func sectionOf(flag string, sections []Section) string {
