@@ -30,6 +30,9 @@ func (o *options) pem(name string) string { return o.file("pki", name) }
 
 // claimDataDir locks the data directory. It refuses one with other contents, which it might overwrite.
 func (o *options) claimDataDir() (*installation.Lock, error) {
+	if err := installation.CheckOwner(o.dataDir); err != nil {
+		return nil, err
+	}
 	marker, _ := os.ReadFile(o.file(kindFile)) // The lock reports a directory that cannot be used.
 	entries, _ := os.ReadDir(o.dataDir)
 	hasData := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lock" && e.Name() != "lost+found" })
