@@ -86,6 +86,11 @@ func WaitForRepo(ctx context.Context, c *rest.Config) (string, error) {
 		if err != nil {
 			return false, err
 		}
+		if r.DeletionTimestamp != nil {
+			last = v1alpha1.ReasonDeleting
+			cancel()
+			return false, nil
+		}
 		ready := meta.FindStatusCondition(r.Status.Conditions, v1alpha1.ConditionReady)
 		if ready == nil || ready.ObservedGeneration != r.Generation {
 			return false, nil

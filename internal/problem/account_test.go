@@ -36,3 +36,9 @@ func TestAnAnswerOfThePDSIsNotBlamedOnTheNetwork(t *testing.T) {
 		require.Contains(t, problems[0].Remedy, tc.want)
 	}
 }
+
+func TestAnAccountWhoseDeletionWaitsIsAProblem(t *testing.T) {
+	problems := List(withCondition(onAccount, "InUse=True", "Bound"), now)
+	require.Len(t, problems, 1)
+	require.Contains(t, problems[0].Remedy, "is being deleted")
+}

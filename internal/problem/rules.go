@@ -84,6 +84,8 @@ var (
 		{condition: v1alpha1.ConditionAuthorized, reason: "AccountInactive", severity: Critical, remedy: inactiveRemedy},
 		{condition: v1alpha1.ConditionAuthorized, reason: "RateLimited", severity: Critical, remedy: rateLimitRemedy},
 		{condition: v1alpha1.ConditionAuthorized, status: isFalse, severity: Critical, remedy: loginRemedy},
+		{condition: v1alpha1.ConditionInUse, status: isTrue, severity: Warning,
+			remedy: "The AtprotoRepo is being deleted, and accepts no new objects. Its deletion waits for the listed objects"},
 		{condition: v1alpha1.ConditionReady, status: isFalse, harmless: []string{"AccessWithdrawn"}, severity: Critical,
 			remedy: "Check the AtprotoRepo's conditions and the account's PDS"},
 		{condition: v1alpha1.ConditionReady, status: isUnknown, after: patience, severity: Critical, remedy: "Check your network and the account's PDS"},
