@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"os"
 
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/kubernetes"
@@ -20,6 +22,11 @@ import (
 const credentialsNamespace = "infra-credentials"
 
 func (e *environment) startPDS(context.Context) (_ string, err error) {
+	_, neverStarted := os.Stat(e.file("pds.json"))
+	_, missing := os.Stat(e.file("pds"))
+	if neverStarted == nil && missing != nil {
+		return "", fmt.Errorf("the accounts are lost (%w): to start over, delete %s", missing, e.dataDir)
+	}
 	e.pds, err = devpds.Open(devpds.Config{
 		Dir:        e.file("pds"),
 		ListenAddr: e.address(pdsPort).String(),

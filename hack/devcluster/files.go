@@ -37,7 +37,7 @@ func (o *options) claimDataDir() (*installation.Lock, error) {
 	entries, _ := os.ReadDir(o.dataDir)
 	hasData := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lock" && e.Name() != "lost+found" })
 	if hasData && kind(marker) != o.kind {
-		return nil, fmt.Errorf("--data-dir %q has files that make run-%s has not written: delete the directory, or choose a new one", o.dataDir, o.kind)
+		return nil, fmt.Errorf("--data-dir %q has files that make run-%s has not written: choose a new or empty directory", o.dataDir, o.kind)
 	}
 	lock, err := installation.AcquireLock(o.dataDir)
 	if err != nil {

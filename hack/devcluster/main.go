@@ -27,13 +27,21 @@ import (
 func main() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // A closed output must not end the program while its guests run.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
-	o, err := parseOptions(os.Args[1:])
-	if err == nil {
-		err = run(ctx, o)
-	}
+	err := dispatch(ctx, os.Args[1:])
 	stop()
 	if err != nil && !errors.Is(err, pflag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)
 	}
+}
+
+func dispatch(ctx context.Context, args []string) error {
+	if len(args) == 3 && args[0] == reaperCommand {
+		return reap(args[1], args[2])
+	}
+	o, err := parseOptions(args)
+	if err != nil {
+		return err
+	}
+	return run(ctx, o)
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/pflag"
 )
@@ -66,15 +67,18 @@ func parseOptions(args []string) (*options, error) {
 		return nil, fmt.Errorf("unexpected argument %q: to list the flags, set ARGS=--help", flags.Arg(0))
 	case *port < minPort || *port > maxPort:
 		return nil, fmt.Errorf("--port %d: use %d to %d, because the other components append a digit to it", *port, minPort, maxPort)
+	case strings.HasPrefix(o.dataDir, "~"):
+		return nil, fmt.Errorf("--data-dir %q: the shell has not expanded the tilde: write the full path", o.dataDir)
 	case o.dataDir == "":
 		return nil, errors.New(`--data-dir "": specify a directory`)
 	}
-	o.port = uint16(*port) //nolint:gosec // its range is checked above
+	o.port = uint16(*port)
 	o.dataDir, err = filepath.Abs(o.dataDir)
 	if err != nil {
 		return nil, err
 	}
-	return o, o.recallPort(flags.Changed("port"))
+	err = o.recallPort(flags.Changed("port"))
+	return o, err
 }
 
 // recallPort keeps the addresses of the previous start, unless the user has chosen others.

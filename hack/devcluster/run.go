@@ -13,8 +13,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds"
 	"socialweb.computer/infra-apiserver/internal/installation"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
-	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 )
@@ -96,7 +94,10 @@ func (e *environment) serve(ctx context.Context) error {
 		return err
 	}
 	klog.SetLogger(textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(log))))
-	e.cleanups = append(e.cleanups, log.Close, e.stopGuests)
+	e.cleanups = append(e.cleanups, log.Close)
+	if err := e.startReaper(ctx); err != nil {
+		return err
+	}
 
 	for _, s := range e.steps() {
 		if err := progress.Do(ctx, s.name, s.run); err != nil {
@@ -116,13 +117,4 @@ func (e *environment) startEtcd(ctx context.Context) (_ string, err error) {
 	e.etcd, err = installation.StartEtcd(ctx, e.file("etcd"))
 	e.cleanups = append(e.cleanups, e.etcd.Close)
 	return e.etcd.Endpoint(), err
-}
-
-// stopGuests is necessary because guests outlive infra-controller.
-func (e *environment) stopGuests() error {
-	guests, err := local.New(supervisor.Config{Dir: e.file("guests"), Agent: e.programs["infra-guest"], StopGuestsOnExit: true})
-	if err != nil {
-		return err
-	}
-	return guests.Close()
 }

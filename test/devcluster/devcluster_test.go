@@ -32,9 +32,17 @@ func TestCluster(t *testing.T) {
 	checkRestart(t, c, server)
 
 	c.Port = testdevcluster.FreePort(t)
-	c.Start(t)
+	server = c.Start(t)
 	requireGuest(t, c)
-	c.Run(t, "kubectl delete infra kept")
+	c.Run(t, "kubectl delete infra second")
+	require.NoError(t, server.Process.Kill())
+	testwait.Until(t, "the end of all processes", func() error {
+		if left := c.Processes(); len(left) > 0 {
+			return fmt.Errorf("%v", left)
+		}
+		return nil
+	})
+	require.Contains(t, c.Run(t, "rm -r .infra-cluster/pds; ! bin/devcluster cluster"), "the accounts are lost")
 }
 
 func TestKCP(t *testing.T) {
@@ -116,10 +124,11 @@ func TestMistakesAreRefusedBeforeTheStart(t *testing.T) {
 	c := testdevcluster.NewCluster(t)
 	taken, err := net.Listen("tcp4", fmt.Sprintf("127.0.0.1:%d1", c.Port))
 	require.NoError(t, err)
-	defer taken.Close()
+	t.Cleanup(func() { require.NoError(t, taken.Close()) })
 	c.Run(t, "mkdir -p .infra/etcd")
 	for flags, want := range map[string]string{
 		"--port=8443":                 "--port 8443: use 1024 to 6552",
+		"--data-dir=~/data":           "has not expanded the tilde",
 		"--guests=qemu":               "unknown flag: --guests",
 		"--data-dir=.infra":           "has files that make run-cluster has not written",
 		"--kubernetes-dir=none":       "none/kube-",

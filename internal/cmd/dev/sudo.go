@@ -46,5 +46,5 @@ func share(file string, uid, gid int) error {
 	if err := os.Chown(dir, -1, gid); err != nil {
 		return err
 	}
-	return os.Chmod(dir, passable) //nolint:gosec // the other entries are private
+	return os.Chmod(dir, passable)
 }

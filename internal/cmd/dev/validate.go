@@ -50,6 +50,9 @@ func (o *Options) Validate() error {
 	if o.DataDir == "" {
 		errs = append(errs, errors.New(`--data-dir "": must not be empty: specify a directory, such as `+DefaultDataDir))
 	}
+	if _, err := os.Stat(o.DataDir); err != nil && strings.HasPrefix(o.DataDir, "~/") {
+		errs = append(errs, fmt.Errorf("--data-dir %q: the shell has not expanded the tilde: write the full path", o.DataDir))
+	}
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}

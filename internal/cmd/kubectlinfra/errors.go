@@ -16,7 +16,7 @@ import (
 
 const (
 	startAdvice = "  For a standalone service, run: sudo systemctl start infra-apiserver (without root: systemctl --user start infra-apiserver)\n" +
-		"  For the dev server, run in the source directory: make run"
+		"  For the dev server, run in the source directory: make run (or run-cluster, or run-kcp)"
 	kubeconfigAdvice = "Set KUBECONFIG, --kubeconfig or --context to select an installation of infra-apiserver.\n" +
 		"  For a standalone service, run: sudo infra-apiserver standalone kubeconfig (omit sudo if you set it up without root)\n" +
 		"  To install a standalone service, run: infra-apiserver standalone setup --help\n" +

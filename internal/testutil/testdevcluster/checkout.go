@@ -62,7 +62,7 @@ func newCheckout(t testing.TB, kind string, programs ...string) *Checkout {
 	testneed.UnprivilegedUserNamespaces(t)
 	root, err := testkubectl.ModuleRoot()
 	require.NoError(t, err)
-	dir, err := os.MkdirTemp("", "checkout ") // Other users cannot enter t.TempDir. The space is as in many home directories.
+	dir, err := os.MkdirTemp("", "a checkout") //nolint:usetesting // other users cannot enter t.TempDir
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 
@@ -107,7 +107,7 @@ func (c *Checkout) Processes() map[int]string {
 	found := map[int]string{}
 	entries, _ := os.ReadDir("/proc")
 	for _, entry := range entries {
-		line, _ := os.ReadFile(filepath.Join("/proc", entry.Name(), "cmdline"))
+		line, _ := os.ReadFile("/proc/" + entry.Name() + "/cmdline")
 		pid, err := strconv.Atoi(entry.Name())
 		if err == nil && strings.Contains(string(line), c.Dir+"/") {
 			found[pid] = strings.ReplaceAll(string(line), "\x00", " ")
