@@ -181,7 +181,7 @@ func testRefusals(t *testing.T, p plugin) {
 		{`error: arguments in resource/name form must have a single resource and name: "infra/"`, []string{"record", "infra/"}},
 		{"error: unknown flag: --al\nSee 'kubectl infra stage --help' for usage.", []string{"stage", "refusals", "--al"}},
 		{`error: unknown command "trees" for "kubectl infra"; similar commands: tree` + "\nSee 'kubectl infra -h' for help and examples", []string{"trees"}},
-		{`error: unknown command "get" for "kubectl infra"` + "\nSee 'kubectl infra -h' for help and examples", []string{"get", "web"}},
+		{`error: unknown command "frobnicate" for "kubectl infra"` + "\nSee 'kubectl infra -h' for help and examples", []string{"frobnicate", "web"}},
 		{`error: context "none" does not exist`, []string{"tree", "refusals", "--context", "none"}},
 		{`error: unrecognized condition: "phase=Up": the phases are Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending, Deleting`, []string{"wait", "refusals", "--for", "phase=Up"}},
 		{`error: unrecognized condition: "Deployed": must be phase=PHASE, contract/CONTRACT=PHASE or delete`, []string{"wait", "refusals", "--for", "Deployed"}},
