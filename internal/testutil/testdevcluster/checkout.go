@@ -50,7 +50,7 @@ func NewCluster(t testing.TB) *Checkout {
 func NewKCP(t testing.TB) *Checkout {
 	t.Helper()
 	if os.Getenv("TEST_KCP") == "" {
-		t.Skip("This test belongs to make e2e-kcp.")
+		t.Skip("This test requires a real kcp, which the project neither builds nor downloads. To run it, use make e2e-kcp.")
 	}
 	program, err := exec.LookPath("kcp")
 	require.NoError(t, err)
