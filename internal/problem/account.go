@@ -34,3 +34,8 @@ func (w *Workspace) GuestsAreElsewhere() bool {
 		return meta.IsStatusConditionFalse(r.Status.Conditions, v1alpha1.ConditionOrphans)
 	})
 }
+
+// lacksAccount reports whether a workspace has neither an account nor a contract that would report its absence.
+func (w *Workspace) lacksAccount() bool {
+	return len(w.Repos) == 0 && len(w.Contracts) == 0 && w.Unread[view.AtprotoRepos] == nil
+}

@@ -1,11 +1,13 @@
 package problem
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -41,4 +43,12 @@ func TestAnAccountWhoseDeletionWaitsIsAProblem(t *testing.T) {
 	problems := List(withCondition(onAccount, "InUse=True", "Bound"), now)
 	require.Len(t, problems, 1)
 	require.Contains(t, problems[0].Remedy, "is being deleted")
+}
+
+func TestAWorkspaceWithoutAnAccountSaysSo(t *testing.T) {
+	w := NewWorkspace()
+	require.Len(t, Notes(w, now), 1)
+	require.Equal(t, v1alpha1.ReasonNoAccount, Notes(w, now)[0].Reason)
+	w.AddError(view.AtprotoRepos, errors.New("timeout"))
+	require.Empty(t, Notes(w, now), "an outage does not show that the account is missing")
 }

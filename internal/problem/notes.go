@@ -7,6 +7,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Note is the severity of what is worth knowing, but is no problem.
@@ -38,6 +39,12 @@ func Notes(w *Workspace, now time.Time) (notes []Problem) {
 		notes = append(notes, Problem{
 			Subject: accounts, Reason: "GuestsElsewhere", Severity: Note, Message: "your guests belong to another installation, so their health is unknown here",
 			Remedy: "If that installation was lost, recover its guests", Command: []string{"recover"},
+		})
+	}
+	if w.lacksAccount() {
+		notes = append(notes, Problem{
+			Subject: accounts, Reason: v1alpha1.ReasonNoAccount, Severity: Note, Message: "there is no AtprotoRepo, so no record is read, and the health of your guests is unknown here",
+			Remedy: "Create the AtprotoRepo of your account. If it existed before, the server's store has lost data, so restore its backup",
 		})
 	}
 	for _, d := range w.Deployments {
