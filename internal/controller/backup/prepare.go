@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -44,10 +43,7 @@ func (p *pass) prepare(ctx context.Context) error {
 
 // prepareFailed describes the failure of the script. In a local guest, even a correct script can fail.
 func (p *pass) prepareFailed(cause string) *problem {
-	if !strings.HasPrefix(cause, "data.prepare ") {
-		cause = "data.prepare failed: " + cause
-	}
-	advice := "correct the script"
+	advice := "correct the script in data.prepare"
 	if compute.Local(p.c) {
 		advice = "use a container or a virtual machine if the script installs packages"
 	}
