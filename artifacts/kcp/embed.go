@@ -4,16 +4,13 @@
 package kcp
 
 import (
-	"bytes"
 	"embed"
-	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"path"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"socialweb.computer/infra-apiserver/internal/util/manifest"
 )
 
 // Files contains the manifests in this directory, by relative path.
@@ -53,20 +50,5 @@ func Provider() ([]*unstructured.Unstructured, error) {
 
 // Objects returns the objects in the named file, in order.
 func Objects(name string) ([]*unstructured.Unstructured, error) {
-	content, err := Files.ReadFile(path.Clean(name))
-	if err != nil {
-		return nil, fmt.Errorf("manifest: %w", err)
-	}
-	var out []*unstructured.Unstructured
-	for d := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(content), 4096); ; {
-		obj := &unstructured.Unstructured{}
-		if err := d.Decode(&obj.Object); errors.Is(err, io.EOF) {
-			return out, nil
-		} else if err != nil {
-			return nil, fmt.Errorf("manifest %s: %w", name, err)
-		}
-		if len(obj.Object) > 0 {
-			out = append(out, obj)
-		}
-	}
+	return manifest.Read(Files, name)
 }

@@ -1,13 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 	"time"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
@@ -15,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -23,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
+	"socialweb.computer/infra-apiserver/internal/util/manifest"
 )
 
 var applyOptions = metav1.ApplyOptions{FieldManager: "devcluster", Force: true}
@@ -33,22 +29,11 @@ const tokenLifetime = 365 * 24 * time.Hour
 // readManifests returns the objects in YAML files of the checkout.
 func readManifests(dir string, names ...string) (objects []*unstructured.Unstructured, _ error) {
 	for _, name := range names {
-		content, err := os.ReadFile(filepath.Join(dir, name))
+		read, err := manifest.Read(os.DirFS(dir), name)
 		if err != nil {
 			return nil, err
 		}
-		decoder := yaml.NewYAMLToJSONDecoder(bytes.NewReader(content))
-		for {
-			object := &unstructured.Unstructured{}
-			err := decoder.Decode(object)
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
-			}
-			objects = append(objects, object)
-		}
+		objects = append(objects, read...)
 	}
 	return objects, nil
 }
