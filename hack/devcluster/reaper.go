@@ -25,6 +25,7 @@ func (e *environment) startReaper(ctx context.Context) error {
 	reaper := exec.CommandContext(context.WithoutCancel(ctx), self, reaperCommand, e.file("guests"), e.programs["infra-guest"]) //nolint:gosec // this program
 	reaper.Stderr = os.Stderr
 	reaper.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	e.lock.ShareWith(reaper) // It must not stop the guests of the next start.
 	input, err := reaper.StdinPipe()
 	if err != nil {
 		return err

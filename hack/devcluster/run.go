@@ -22,6 +22,7 @@ type environment struct {
 	*options
 	programs map[string]string
 	spawner  *testchild.Spawner
+	lock     *installation.Lock
 	// fail ends the run with an error.
 	fail context.CancelCauseFunc
 	// cleanups undo the steps, and run in reverse order.
@@ -65,7 +66,7 @@ func run(ctx context.Context, o *options) error {
 	}
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	e := &environment{options: o, programs: programs, spawner: testchild.NewSpawner(), fail: fail}
+	e := &environment{options: o, programs: programs, spawner: testchild.NewSpawner(), lock: lock, fail: fail}
 	defer e.spawner.Close()
 
 	err = e.serve(running)

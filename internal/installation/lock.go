@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -45,6 +46,9 @@ func AcquireLock(dir string) (*Lock, error) {
 	}
 	return &Lock{file: f}, nil
 }
+
+// ShareWith lets a child inherit the lock, so that the directory stays locked if the child outlives this process.
+func (l *Lock) ShareWith(child *exec.Cmd) { child.ExtraFiles = append(child.ExtraFiles, l.file) }
 
 // Release unlocks the data directory.
 func (l *Lock) Release() error {

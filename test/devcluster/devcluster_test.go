@@ -35,7 +35,10 @@ func TestCluster(t *testing.T) {
 	server = c.Start(t)
 	requireGuest(t, c)
 	c.Run(t, "kubectl delete infra second")
+	sendSignal(t, c, " stop-guests-at-eof ", syscall.SIGSTOP)
 	require.NoError(t, server.Process.Kill())
+	require.Contains(t, c.Run(t, "! bin/devcluster cluster"), "data directory is in use", "the guests have not been stopped yet")
+	sendSignal(t, c, " stop-guests-at-eof ", syscall.SIGCONT)
 	testwait.Until(t, "the end of all processes", func() error {
 		if left := c.Processes(); len(left) > 0 {
 			return fmt.Errorf("%v", left)
@@ -71,15 +74,21 @@ func checkRestart(t *testing.T, c *testdevcluster.Checkout, server testdevcluste
 	requireGuest(t, c)
 	c.Run(t, "kubectl infra create second")
 
-	for pid, line := range c.Processes() {
-		if strings.Contains(line, "/bin/infra-controller ") {
-			require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
-		}
-	}
+	sendSignal(t, c, "/bin/infra-controller ", syscall.SIGKILL)
 	output, err = server.Wait()
 	require.Error(t, err)
 	require.Contains(t, output, "infra-controller has exited")
 	require.Empty(t, c.Processes())
+}
+
+// sendSignal signals the processes whose command line contains a text.
+func sendSignal(t *testing.T, c *testdevcluster.Checkout, text string, signal syscall.Signal) {
+	t.Helper()
+	for pid, line := range c.Processes() {
+		if strings.Contains(line, text) {
+			require.NoError(t, syscall.Kill(pid, signal))
+		}
+	}
 }
 
 func requireGuest(t *testing.T, c *testdevcluster.Checkout) {
