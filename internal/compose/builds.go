@@ -171,6 +171,9 @@ func (p *Project) findDockerfile(config *types.BuildConfig) string {
 		return name
 	}
 	file := filepath.Join(p.localPath(config.Context), name)
+	if isMissing(file) { // The name may have been written on Windows.
+		file = filepath.Join(p.localPath(config.Context), strings.ReplaceAll(name, `\`, "/"))
+	}
 	lower := filepath.Join(filepath.Dir(file), "dockerfile") // Docker also accepts this name.
 	if _, err := os.Stat(file); err != nil && filepath.Base(file) == "Dockerfile" {
 		if _, err := os.Stat(lower); err == nil {

@@ -41,7 +41,7 @@ var ErrNoFile = errors.New("there is no compose.yaml in this directory or above 
 
 // SearchesParents reports whether the options select no file, and the current directory has none, so that Load would search its parents.
 func (o *Options) SearchesParents() bool {
-	options, err := cli.NewProjectOptions(o.Files, cli.WithOsEnv, cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv, cli.WithConfigFileEnv)
+	options, err := cli.NewProjectOptions(o.Files, cli.WithOsEnv, cli.WithEnvFiles(o.EnvFiles...), withDotEnv, cli.WithConfigFileEnv)
 	return err == nil && len(options.ConfigPaths) == 0 && !slices.ContainsFunc(cli.DefaultFileNames, func(name string) bool {
 		_, err := os.Lstat(name)
 		return err == nil
@@ -78,6 +78,9 @@ type Project struct {
 	uploads map[string]*upload
 	// directories are the guest's directories that contain data.
 	directories sets.Set[string]
+	// guestPaths are all paths of the guest that the project mounts.
+	guestPaths sets.Set[string]
+	earlier    earlierRevision
 	// values must not appear in a log.
 	values sets.Set[string]
 	// variables has the value of each variable that the project uses, or nil if it is not set.
@@ -93,6 +96,7 @@ type Project struct {
 func Load(ctx context.Context, o Options) (*Project, error) {
 	p := &Project{uploads: map[string]*upload{}, directories: sets.New[string](), values: sets.New[string](), variables: map[string]*string{}}
 	p.builtImages, p.contexts = map[string]string{}, map[string]*buildContext{}
+	p.guestPaths = sets.New[string]()
 	invalid := p.parse(ctx, o)
 	if invalid != nil { // A service may depend on one whose profile the deployed revision has.
 		all, chose := o, p.choseProfiles
@@ -113,17 +117,17 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 		}
 		if deployed != nil {
 			p.buildsAll, p.pulledBefore = deployed.BuildsAll, deployed.pulled
+			p.earlier, _ = readEarlierRevision(deployed) // A damaged revision must remain replaceable.
 		}
 	}
 	p.buildsAll = ptr.Deref(o.Build, p.buildsAll)
 	if invalid != nil && len(p.profiles) == 0 {
 		return nil, p.inSource(invalid)
 	}
-	if err := p.checkProfiles(); err != nil {
-		return nil, p.inSource(err)
-	}
-	if err := p.translate(); err != nil {
-		return nil, p.inSource(err)
+	for _, step := range []func() error{p.checkProfiles, p.translate, p.checkMovedMounts, p.checkMovedUploads, p.checkEncoding} {
+		if err := step(); err != nil {
+			return nil, p.inSource(err)
+		}
 	}
 	return p, nil
 }
@@ -166,13 +170,14 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 	logging.Lock()
 	defer logging.Unlock()
 	logrus.SetOutput(io.Discard)
+	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{})
+	steps := []cli.ProjectOptionsFn{cli.WithEnv(o.windowsVariables())} // This reads .env without PWD, so its warnings do not count.
 	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warningHook{p}}})
 
-	// As in Compose, the first .env can name the files, and the second is the one beside them.
-	options, err := cli.NewProjectOptions(o.Files, cli.WithOsEnv, cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv,
-		cli.WithConfigFileEnv, cli.WithDefaultConfigPath, cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv, //nolint:gocritic // as above
-		cli.WithDefaultProfiles(o.Profiles...), cli.WithName(loader.NormalizeProjectName(o.Name)),
+	steps = append(steps, o.findFiles()...)
+	steps = append(steps, cli.WithDefaultProfiles(o.Profiles...), cli.WithName(loader.NormalizeProjectName(o.Name)),
 		cli.WithResolvedPaths(false), cli.WithLoadOptions(p.configureLoader))
+	options, err := cli.NewProjectOptions(o.Files, steps...)
 	if err != nil {
 		return withRemedy(err)
 	}
@@ -214,6 +219,9 @@ func (p *Project) configureLoader(o *loader.Options) {
 // quotedLine matches the part of an error that repeats a line of an environment file.
 var quotedLine = regexp.MustCompile(`(?s)(line \d+: (unterminated quoted value|unexpected character)).*`)
 
+// otherEncoding matches the errors for an environment file or a Compose file that is not UTF-8.
+var otherEncoding = regexp.MustCompile(`unexpected character "(\\x00|\x{fffd})"|UTF-8 (octet|sequence)`)
+
 // withRemedy rewords an error of compose-go, and removes the environment's values from it.
 func withRemedy(err error) error {
 	if err == nil {
@@ -222,6 +230,9 @@ func withRemedy(err error) error {
 	text := strings.ReplaceAll(quotedLine.ReplaceAllString(err.Error(), "$1"), " false schema", " is not a known attribute")
 	if _, missing := errors.AsType[*template.MissingRequiredError](err); missing {
 		text += "; set it in .env or with --env-file"
+	}
+	if otherEncoding.MatchString(err.Error()) {
+		text += "; the file has another encoding, so save it as UTF-8"
 	}
 	return errors.New(text)
 }
@@ -235,6 +246,7 @@ func (p *Project) resolveFiles(s types.ServiceConfig) (types.ServiceConfig, erro
 	}
 	for i := range s.EnvFiles {
 		s.EnvFiles[i].Path = p.localPath(s.EnvFiles[i].Path)
+		s.EnvFiles[i].Format = cmp.Or(s.EnvFiles[i].Format, unicodeFormat)
 	}
 	for i := range s.LabelFiles {
 		s.LabelFiles[i] = p.localPath(s.LabelFiles[i])

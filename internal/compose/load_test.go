@@ -31,6 +31,9 @@ func load(t *testing.T, project files, o Options) (*Project, error) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
 	}
 	t.Chdir(dir)
+	if filepath.VolumeName(os.Getenv("PWD")) != "" { // go test sets PWD, and Chdir does not update it on Windows.
+		t.Setenv("PWD", "")
+	}
 	return Load(t.Context(), o)
 }
 

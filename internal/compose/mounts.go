@@ -3,9 +3,7 @@ package compose
 import (
 	"archive/tar"
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path"
@@ -15,7 +13,6 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/compose-spec/compose-go/v2/paths"
 	"github.com/compose-spec/compose-go/v2/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -157,32 +154,6 @@ func setAccess(h *tar.Header, ref *types.FileReferenceConfig) error {
 	return nil
 }
 
-// localPath returns the absolute form of a path in a Compose file.
-func (p *Project) localPath(written string) string {
-	if written = paths.ExpandUser(written); filepath.IsAbs(written) {
-		return filepath.Clean(written)
-	}
-	return filepath.Join(p.model.WorkingDir, written)
-}
-
-// uploadPath returns the path below root for a path in a Compose file, or "" if that path refers to the guest.
-// The result does not depend on where the user keeps the project.
-func (p *Project) uploadPath(written string) string {
-	if rest, found := strings.CutPrefix(filepath.ToSlash(written)+"/", "~/"); found {
-		return path.Join("home", path.Join("/", rest))
-	}
-	relative, err := filepath.Rel(p.model.WorkingDir, p.localPath(written))
-	if err == nil && filepath.IsLocal(relative) { // This includes ${PWD}/data.
-		return path.Join("project", filepath.ToSlash(relative))
-	}
-	if err != nil || path.IsAbs(written) || filepath.IsAbs(written) {
-		return ""
-	}
-	parts := strings.Split(filepath.ToSlash(relative), "/")
-	rest := slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return part == ".." })
-	return path.Join(fmt.Sprint("parent-", len(parts)-len(rest)), path.Join(rest...))
-}
-
 // place returns the path in the guest for the source of a mount. The argument user names who mounts it.
 func (p *Project) place(user, written string, writable, required bool) (string, error) {
 	below := p.uploadPath(written)
@@ -193,20 +164,32 @@ func (p *Project) place(user, written string, writable, required bool) (string, 
 		return path.Clean(written), p.placeInGuest(user, path.Clean(written), writable)
 	}
 	local := p.localPath(written)
-	switch _, err := os.Stat(local); {
-	case !errors.Is(err, fs.ErrNotExist):
-	case required:
-		return "", fmt.Errorf("%s does not exist: create it, or remove the mount", written)
-	case !writable || strings.Contains(strings.TrimPrefix(filepath.Base(local), "."), "."):
-		p.warnf("%s does not exist, so the %s gets an empty directory unless the guest already has that path", written, user)
+	if isMissing(local) {
+		misspelled := p.checkSpelling(written)
+		switch {
+		case misspelled != nil && (required || !p.earlier.hasMount(below)):
+			return "", misspelled
+		case misspelled != nil:
+			p.warnf("%v; if you change the mount, its files in the guest remain in %s", misspelled, path.Join(root, below))
+		case required:
+			return "", fmt.Errorf("%s does not exist: create it, or remove the mount", written)
+		case !writable || strings.Contains(strings.TrimPrefix(filepath.Base(local), "."), "."):
+			p.warnf("%s does not exist, so the %s gets an empty directory unless the guest already has that path", written, user)
+		}
 	}
 	p.uploads[below] = &upload{written: written, local: local}
 	return path.Join(root, below), nil
 }
 
+// isSystemPath reports whether a path of the guest cannot be a project's data.
+func isSystemPath(dir string) bool {
+	return v1alpha1.CheckDataPath(dir) != nil || project.Within(dir, "/var/log") || project.Within(dir, "/var/lib/docker") || project.Within(dockerVolumes, dir)
+}
+
 // placeInGuest checks an absolute path, and declares it as data if it can be backed up.
 func (p *Project) placeInGuest(user, dir string, writable bool) error {
-	system := v1alpha1.CheckDataPath(dir) != nil || project.Within(dir, "/var/log") || project.Within(dir, "/var/lib/docker") || project.Within(dockerVolumes, dir)
+	p.guestPaths.Insert(dir)
+	system := isSystemPath(dir)
 	info, err := os.Stat(dir)
 	switch {
 	case !path.IsAbs(dir) || project.Within(dir, root) || !system && err == nil && info.Mode().IsRegular() && !project.Within(dir, "/etc"):

@@ -1,0 +1,139 @@
+package compose
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// unicodeFormat is the default format of an env_file, in UTF-8 or UTF-16.
+const unicodeFormat = "unicode"
+
+func init() { dotenv.RegisterFormat(unicodeFormat, parseEnvFile) }
+
+// findFiles returns the steps that find the Compose files and their variables.
+// As in Compose, the first .env can name the files, and the second is the one beside them.
+func (o *Options) findFiles() []cli.ProjectOptionsFn {
+	envFiles := cli.WithEnvFiles(o.EnvFiles...)
+	return []cli.ProjectOptionsFn{cli.WithOsEnv, envFiles, withDotEnv, cli.WithConfigFileEnv, cli.WithDefaultConfigPath, envFiles, withDotEnv}
+}
+
+// windowsVariables returns the variables that let a project's paths mean the same on Windows as on Linux.
+// Other systems get none, because a default for PWD would move the data of a project that was deployed without it.
+func (o *Options) windowsVariables() []string {
+	if runtime.GOOS != "windows" {
+		return nil
+	}
+	variables := []string{"COMPOSE_CONVERT_WINDOWS_PATHS=0"} // It turns C:\app into /c/app, which would refer to the guest.
+	options, err := cli.NewProjectOptions(o.Files, o.findFiles()...)
+	if err != nil { // The caller gets the same error.
+		return variables
+	}
+	shell := os.Getenv("PWD")
+	emulated := path.IsAbs(shell) && !filepath.IsAbs(shell) // Cygwin has paths such as /cygdrive/c/app.
+	if dir, err := options.GetWorkingDir(); err == nil && (options.Environment["PWD"] == "" || emulated) {
+		variables = append(variables, "PWD="+dir)
+	}
+	return variables
+}
+
+// withDotEnv is like cli.WithDotEnv, but also reads UTF-16.
+func withDotEnv(o *cli.ProjectOptions) error {
+	variables := types.Mapping{}
+	lookup := func(name string) (string, bool) {
+		if value, found := o.Environment[name]; found {
+			return value, true
+		}
+		return variables.Resolve(name)
+	}
+	for _, name := range o.EnvFiles {
+		content, err := os.ReadFile(name)
+		if err != nil {
+			return fmt.Errorf("%w; correct the file, or name another with --env-file", err)
+		}
+		if err := parseEnvFile(bytes.NewReader(content), name, variables, lookup); err != nil {
+			return err
+		}
+	}
+	o.Environment.Merge(variables)
+	return nil
+}
+
+func parseEnvFile(r io.Reader, name string, variables map[string]string, lookup func(string) (string, bool)) error {
+	content, err := io.ReadAll(r)
+	if err == nil {
+		content, err = decodeUTF16(content)
+	}
+	if err != nil {
+		return fmt.Errorf("failed to read %s: %w", name, err)
+	}
+	return dotenv.ParseWithFormat(bytes.NewReader(content), name, variables, lookup, dotenv.DotEnv)
+}
+
+// decodeUTF16 converts text that starts with the byte order mark of UTF-16, as Windows PowerShell writes it.
+// It returns other text unchanged.
+func decodeUTF16(content []byte) ([]byte, error) {
+	var order binary.ByteOrder
+	switch {
+	case bytes.HasPrefix(content, []byte{0xff, 0xfe}):
+		order = binary.LittleEndian
+	case bytes.HasPrefix(content, []byte{0xfe, 0xff}):
+		order = binary.BigEndian
+	default:
+		return content, nil
+	}
+	// A line that another shell has appended ends with a newline of one byte.
+	appended := content[len(content)-1] == '\n' && order.Uint16(content[len(content)-2:]) != '\n'
+	if appended || len(content)%2 != 0 {
+		return nil, errors.New("it starts in UTF-16, but ends in another encoding: check its last lines, and save it as UTF-8")
+	}
+	var units []uint16
+	for pair := range slices.Chunk(content, 2) {
+		units = append(units, order.Uint16(pair))
+	}
+	return []byte(string(utf16.Decode(units))), nil
+}
+
+// checkEncoding refuses a used value that is not UTF-8, because JSON cannot carry it, and its code page is unknown.
+// A value that is already deployed causes only a warning, because it may have become a database's password.
+func (p *Project) checkEncoding() error {
+	if err := p.checkValues(p.variables, ".env or the other file that sets it"); err != nil {
+		return err
+	}
+	for _, s := range p.services {
+		if err := p.checkValues(p.model.Services[s.name].Environment, "the file that sets it for the service "+s.name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *Project) checkValues(variables map[string]*string, origin string) error {
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		value := variables[name]
+		if value == nil || utf8.ValidString(*value) {
+			continue
+		}
+		replaced := string([]rune(*value)) // Like JSON, this replaces each invalid byte.
+		if !slices.Contains(p.earlier.values, replaced) {
+			return fmt.Errorf("the value of the variable %s is not UTF-8, as in a file with a Windows (ANSI) code page: save %s as UTF-8", name, origin)
+		}
+		p.warnf("the value of the variable %s is not UTF-8, so the services may get other characters; "+
+			"save its file as UTF-8, unless they depend on the deployed value", name)
+	}
+	return nil
+}
