@@ -129,6 +129,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 			return nil, p.inSource(err)
 		}
 	}
+	p.warnOfMountedFiles()
 	return p, nil
 }
 
