@@ -45,7 +45,12 @@ func (p *Project) translateResources() error {
 		v.External = false
 		m.Volumes[key] = v
 	}
-	for key, network := range m.Networks {
+	for _, key := range slices.Sorted(maps.Keys(m.Networks)) {
+		network := m.Networks[key]
+		if network.External {
+			p.warnf("the external network %s is created in the guest, so it does not reach other projects; "+
+				"to connect their services, combine them into one project with include", key)
+		}
 		network.External = false // Nothing else in the guest would create it.
 		m.Networks[key] = network
 	}
