@@ -265,7 +265,7 @@ KCP_SUITE = $(shell command -v kcp >/dev/null || echo -)e2e-kcp
 SERVER_SUITES = test-integration verify-monitoring e2e-control-planes e2e-oldest-kubernetes e2e-helm $(KCP_SUITE)
 CONTROLLER_SUITES := simulation e2e-backups
 WEB_SUITES := e2e-console e2e-webapps
-MACHINE_SUITES := e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
+MACHINE_SUITES := test-windows e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
 RUN_SUITES := STRICT=1 hack/run-targets.sh --resume
 
 .PHONY: test-code
@@ -285,7 +285,7 @@ test-web: ## Run the slow suites e2e-console and e2e-webapps
 	@$(RUN_SUITES) $(WEB_SUITES)
 
 .PHONY: test-machines
-test-machines: ## Run the slow suites e2e-tools, e2e-containers, e2e-qemu, e2e-debian, e2e-services, e2e-standalone and node (requires root)
+test-machines: ## Run the slow suites test-windows, e2e-tools, e2e-containers, e2e-qemu, e2e-debian, e2e-services, e2e-standalone and node (requires root)
 	@$(RUN_SUITES) $(MACHINE_SUITES)
 
 .PHONY: test-all
@@ -331,6 +331,14 @@ STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 test-postgres: needs-postgres user-namespaces $(REFERENCE_PDS) ## Run the tests that require PostgreSQL, and the storage tests on PostgreSQL
 	hack/test-tagged.sh postgres env $(GO_TEST) -timeout 25m $(ARGS)
 	TEST_STORE=postgres $(GO_TEST) -p $(PACKAGES) -timeout 25m -run '$(STORE_TESTS)' $(ARGS) $(STORE_PKGS)
+
+# The packages whose tests also run on macOS and Windows. The CI workflow reads the same file.
+PORTABLE_PKGS = $(if $(filter ./...,$(PKGS)),$(shell grep '^\./' hack/portable-packages.txt),$(PKGS))
+WINE := .cache/wine
+
+.PHONY: test-windows
+test-windows: needs-windows $(WINE)/installed ## Run the Windows build of the portable unit tests under Wine (PKGS=…, requires root)
+	GOOS=windows GOARCH=amd64 $(GO_TEST) -p 1 -exec '$(CURDIR)/hack/wine.sh run $(CURDIR)/$(WINE)' $(ARGS) $(PORTABLE_PKGS)
 
 # These packages require a node with a kubelet. test/node/run.sh creates one that they share.
 NODE_PKGS := ./test/node/install ./test/node/network ./internal/provider/kubernetes
@@ -607,6 +615,11 @@ $(NODE_RUNTIME): test/node/programs/go.mod test/node/programs/go.sum
 # The files that NODE_KUBEVIRT=1 installs on the node.
 bin/kubevirt/definition.yaml: test/node/kubevirt.sh test/node/kubevirt/go.mod test/node/kubevirt/go.sum
 	test/node/kubevirt.sh
+
+$(WINE)/installed: hack/wine.sh
+	rm -rf --one-file-system $(@D)
+	hack/wine.sh install $(@D)
+	touch $@
 
 bin/machine/initrd: hack/test-machine.sh
 	hack/test-machine.sh $(@D)

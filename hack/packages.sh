@@ -6,10 +6,10 @@
 set -euo pipefail
 
 usage() {
-  echo "usage: $0 check|install SUITE... (suites: test postgres e2e console gate race webapps tools qemu standalone relay node all)" >&2
+  echo "usage: $0 check|install SUITE... (suites: test postgres e2e console gate race webapps tools qemu standalone relay node windows all)" >&2
   exit 2
 }
-[[ "$*" =~ ^(check|install)( (test|postgres|e2e|console|gate|race|webapps|tools|qemu|standalone|relay|node|all))+$ ]] || usage
+[[ "$*" =~ ^(check|install)( (test|postgres|e2e|console|gate|race|webapps|tools|qemu|standalone|relay|node|windows|all))+$ ]] || usage
 action=$1
 shift
 wanted=$*
@@ -64,7 +64,7 @@ conntrack                    node                              conntrack
 busybox-static               console,node,qemu                 busybox
 iproute2                     standalone,node                   ip
 openssl                      e2e,node                          openssl
-mmdebstrap                   qemu,node                         mmdebstrap
+mmdebstrap                   qemu,node,windows                 mmdebstrap
 libcap2-bin                  node                              setcap
 fdisk                        qemu,node                         sfdisk
 dosfstools                   qemu,node                         mkfs.vfat

@@ -28,6 +28,24 @@ jobs:
         git config --global --add safe.directory "$PWD"
         echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
     - run: .ci/run
+  portable:
+    if: github.event_name != 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-15, windows-2025]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+    - uses: actions/checkout@v5
+      with:
+        persist-credentials: false
+    - uses: actions/setup-go@v6
+      with:
+        go-version: "1.26"
+    - name: Run the portable unit tests
+      shell: bash
+      run: grep '^\./' hack/portable-packages.txt | xargs go test
   audit:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-24.04

@@ -3,6 +3,7 @@ package compose
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -117,9 +118,14 @@ func TestOnlyTheProjectsPasswordsAreSent(t *testing.T) {
 	const hub = `"https://index.docker.io/v1/": {"auth": "YTpodWItcGFzc3dvcmQ="}`
 	const token = `"https://index.docker.io/v1/access-token": {"auth": "dG9rZW4="}`
 	helper := "#!/bin/sh\ngrep -q index.docker.io && echo '{\"Username\": \"a\", \"Secret\": \"hub-password\"}'"
+	name := "docker-credential-test"
+	if runtime.GOOS == "windows" {
+		name += ".bat"
+		helper = `@echo {"Username": "a", "Secret": "hub-password"}` + "\r\n"
+	}
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "docker-credential-test"), []byte(helper), 0o700))
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(helper), 0o700))
+	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	for _, config := range []string{
 		`{"auths": {` + hub + `, ` + token + `, "example.com": {"password": "other"}}}`,
 		`{"auths": {"https://index.docker.io/v1/": {}}, "credsStore": "test"}`,
