@@ -69,7 +69,7 @@ func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, ch
 		o.Report(now)
 		return false, nil
 	})
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		err = fmt.Errorf("timed out: %s", cmp.Or(last.Obstacle, last.Step, "the API server has not answered"))
 	}
 	if errors.Is(err, context.Canceled) {

@@ -1,10 +1,8 @@
 package client
 
 import (
-	"bufio"
 	"compress/flate"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -91,27 +89,16 @@ func (u *ProjectUpdate) synchronize(ctx context.Context, g DeclaredGuest, c *pro
 		}
 		wanted = append(wanted, listed[i])
 	}
-	id := rand.Text()
-	if err := u.runner.send(project.Request{ID: id, Operation: project.Upload}, nil); err != nil {
-		return err
-	}
-	if err := u.upload(c, wanted); err != nil {
-		return err
-	}
-	if err := u.runner.send(project.Request{Operation: project.Data}, nil); err != nil {
-		return err
-	}
-	_, err = u.runner.await(id, u.Log)
+	_, err = u.askWithData(ctx, g, project.Request{Operation: project.Upload}, func(w io.Writer) error { return u.upload(w, c, wanted) })
 	return err
 }
 
-func (u *ProjectUpdate) upload(c *project.Context, files []project.File) error {
+func (u *ProjectUpdate) upload(w io.Writer, c *project.Context, files []project.File) error {
 	progress := Progress{Step: "Uploading the sources"}
 	for _, f := range files {
 		progress.TotalBytes += f.Size
 	}
-	frames := bufio.NewWriterSize(dataWriter{u.runner}, project.MaxDataSize/4)
-	compressor, _ := flate.NewWriter(frames, flate.BestSpeed) // The level is valid.
+	compressor, _ := flate.NewWriter(w, flate.BestSpeed) // The level is valid.
 	for _, f := range files {
 		content, err := c.Open(f.Path)
 		if err != nil {
@@ -129,24 +116,14 @@ func (u *ProjectUpdate) upload(c *project.Context, files []project.File) error {
 			return err
 		}
 	}
-	if err := compressor.Close(); err != nil {
-		return err
-	}
-	return frames.Flush()
+	return compressor.Close()
 }
 
-// dataWriter sends each write as a Data request.
-type dataWriter struct{ runner *runnerSession }
-
-func (w dataWriter) Write(p []byte) (int, error) {
-	return len(p), w.runner.send(project.Request{Operation: project.Data}, p)
-}
-
-// growFirst moves a project that builds to a larger guest before the build, which may be what needs the size.
+// growFirst moves a project to a larger guest before a build or a transfer, which may be what needs the size.
 func (u *ProjectUpdate) growFirst(ctx context.Context, wanted *v1alpha1.Contract) error {
 	g := u.Project.Guest()
 	edited := g.Deployment.Declared(g.Contract).DeepCopy()
-	if len(u.Sources.Builds) == 0 || !grows(edited.Resources, wanted.Resources) {
+	if !u.hasSupplies() || !grows(edited.Resources, wanted.Resources) {
 		return nil
 	}
 	if guest, err := u.Options.Contracts.CheckUpdate(ctx, g); guest == nil || err != nil {

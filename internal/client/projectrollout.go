@@ -39,6 +39,8 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 		err = p.save(ctx, u.Secret)
 	case err != nil && !r.Applied && r.State != rollout.Switching:
 		err = fmt.Errorf("nothing was changed: %w", err)
+	case err == nil && u.Files.Filled && !r.SkipBackup:
+		u.backUpNewData(ctx, p.stored.Guest())
 	}
 	return p.stored.Infra, err
 }
@@ -72,7 +74,7 @@ func (p *liveProject) Ask(ctx context.Context, q project.Request) (*project.Resu
 	return result, nil
 }
 
-func (p *liveProject) Build(ctx context.Context) error { return p.build(ctx, p.stored.Guest()) }
+func (p *liveProject) Supply(ctx context.Context) error { return p.supply(ctx, p.stored.Guest()) }
 
 func (p *liveProject) Review(ctx context.Context, plan *project.Plan) error {
 	return p.ProjectUpdate.Review(ctx, plan)

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -23,6 +24,8 @@ type ProjectUpdate struct {
 	// Secret is the data of the Secret to deploy.
 	Secret  map[string][]byte
 	Sources Sources
+	// Files has the large mounts and the imports.
+	Files filecopy.Copy
 	// Complete returns the data of a Secret, given the part of it that the runner reads.
 	Complete func(part map[string][]byte) (map[string][]byte, error)
 	// Rollout has the options of an update in place, and later its result.
@@ -49,13 +52,25 @@ func (u *ProjectUpdate) report(step string) { u.Options.Report(Progress{Step: st
 
 func (u *ProjectUpdate) secretID() project.SecretID { return project.SecretOf(u.Secret).ID() }
 
-// ask sends a request to the runner. The controller installs the runner before each backup, so ask requests a
-// backup if the guest lacks it.
-func (u *ProjectUpdate) ask(ctx context.Context, g DeclaredGuest, q project.Request) (_ *project.Result, err error) {
-	version := project.OldestVersion
-	if u.Rollout.Watch > 0 {
-		version = project.Version
+// requiredVersion returns the oldest protocol with which the update works.
+func (u *ProjectUpdate) requiredVersion() int {
+	switch {
+	case len(u.Files.Sources) > 0:
+		return project.Version
+	case u.Rollout.Watch > 0:
+		return project.WatchVersion
 	}
+	return project.OldestVersion
+}
+
+func (u *ProjectUpdate) ask(ctx context.Context, g DeclaredGuest, q project.Request) (*project.Result, error) {
+	return u.askWithData(ctx, g, q, nil)
+}
+
+// askWithData sends a request to the runner, followed by what data writes unless it is nil. The controller installs the runner
+// before each backup, so this requests a backup if the guest lacks it.
+func (u *ProjectUpdate) askWithData(ctx context.Context, g DeclaredGuest, q project.Request, data func(io.Writer) error) (_ *project.Result, err error) {
+	version := u.requiredVersion()
 	if u.runner == nil {
 		u.runner, err = openRunner(ctx, u.Connect, g, version)
 	}
@@ -69,8 +84,11 @@ func (u *ProjectUpdate) ask(ctx context.Context, g DeclaredGuest, q project.Requ
 	if err != nil {
 		return nil, err
 	}
-	if q.Operation == project.Stage || q.Operation == project.BuildImages {
+	if q.Operation == project.Stage || q.Operation == project.BuildImages || q.Operation == project.Send {
 		q.HostFree = u.hostFree(ctx, g)
+	}
+	if data != nil {
+		return u.runner.askWithData(q, u.Log, data)
 	}
 	return u.runner.ask(q, u.Log)
 }
@@ -108,8 +126,8 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *Deployment) (_ *Deplo
 	if g.Deployment, err = u.AwaitFirstGuest(ctx, d); err != nil {
 		return nil, err
 	}
-	if len(u.Sources.Builds) > 0 {
-		if err := u.build(ctx, g); err != nil {
+	if u.hasSupplies() {
+		if err := u.supply(ctx, g); err != nil {
 			return nil, fmt.Errorf("%w; the guest waits for the next deploy", err)
 		}
 		if _, err := u.ask(ctx, g, project.Request{Operation: project.Expect, SecretID: u.secretID()}); err != nil {
@@ -126,10 +144,14 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *Deployment) (_ *Deplo
 	if g.Deployment, err = u.Client.AwaitContractReady(ctx, g, u.Options); err != nil {
 		return nil, err
 	}
+	u.backUpNewData(ctx, g)
+	return g.Deployment, nil
+}
+
+func (u *ProjectUpdate) backUpNewData(ctx context.Context, g DeclaredGuest) {
 	if _, err := u.backUp(ctx, g); err != nil {
 		u.Options.Warn(fmt.Sprintf("the project works, but %v", err))
 	}
-	return g.Deployment, nil
 }
 
 func (u *ProjectUpdate) backUp(ctx context.Context, g DeclaredGuest) (id string, _ error) {

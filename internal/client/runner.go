@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -80,6 +81,52 @@ func (s *runnerSession) ask(q project.Request, log io.Writer) (*project.Result, 
 	return s.await(q.ID, log)
 }
 
+// askWithData is like ask, but lets a function write the bytes that follow the request. It stops that function as soon as the runner has answered.
+func (s *runnerSession) askWithData(q project.Request, log io.Writer, write func(io.Writer) error) (*project.Result, error) {
+	q.ID = rand.Text()
+	if err := s.send(q, nil); err != nil {
+		return nil, err
+	}
+	var result *project.Result
+	var failure error
+	answered := make(chan struct{})
+	go func() {
+		defer close(answered)
+		result, failure = s.await(q.ID, log)
+	}()
+	frames := bufio.NewWriterSize(dataWriter{s, answered}, project.MaxDataSize/4)
+	err := write(frames)
+	_ = frames.Flush()                                        // The answer reports a broken connection.
+	_ = s.send(project.Request{Operation: project.Data}, nil) // as above
+	<-answered
+	if err != nil && !errors.Is(err, errAnswered) && !errors.Is(err, ErrDisconnected) {
+		return nil, err
+	}
+	return result, failure
+}
+
+var errAnswered = errors.New("the runner has already answered")
+
+// dataWriter sends each write in Data requests.
+type dataWriter struct {
+	runner   *runnerSession
+	answered <-chan struct{}
+}
+
+func (w dataWriter) Write(p []byte) (int, error) {
+	select {
+	case <-w.answered:
+		return 0, errAnswered
+	default:
+	}
+	for part := range slices.Chunk(p, project.MaxDataSize) {
+		if err := w.runner.send(project.Request{Operation: project.Data}, part); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
 // send writes a request, and the bytes that follow its line.
 func (s *runnerSession) send(q project.Request, data []byte) error {
 	q.Size = len(data)
@@ -87,7 +134,11 @@ func (s *runnerSession) send(q project.Request, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.Write(append(append(line, '\n'), data...)); err != nil {
+	_, err = s.Write(append(line, '\n'))
+	if err == nil && len(data) > 0 {
+		_, err = s.Write(data)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %w", ErrDisconnected, err)
 	}
 	return nil

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"bufio"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -50,4 +52,22 @@ func TestRunnerThatIsMissingOrFloodsIsAnError(t *testing.T) {
 	require.ErrorIs(t, err, errNoRunner)
 	_, err = openRunner(t.Context(), scriptedRunner(strings.Repeat("x", maxAnswerBytes), ""), nil, project.Version)
 	require.ErrorIs(t, err, ErrDisconnected)
+}
+
+func TestARefusalEndsTheData(t *testing.T) {
+	t.Parallel()
+	ours, theirs := net.Pipe()
+	defer ours.Close() //nolint:errcheck // it never fails
+	go func() {
+		var q project.Request
+		_ = json.NewDecoder(theirs).Decode(&q)
+		_ = json.NewEncoder(theirs).Encode(project.Answer{Request: q.ID, Result: &project.Result{Outcome: project.Refused, Message: "no space"}})
+		_, _ = io.Copy(io.Discard, theirs)
+	}()
+	s := &runnerSession{ours, bufio.NewScanner(ours)}
+	_, err := s.askWithData(project.Request{Operation: project.Send}, io.Discard, func(w io.Writer) error {
+		_, err := io.Copy(w, rand.Reader) // It has no end.
+		return err
+	})
+	require.EqualError(t, err, "no space")
 }

@@ -4,8 +4,6 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // keyValues is the key of a Secret that has one value per line. The agent masks every line of a Secret in its logs.
@@ -42,6 +39,9 @@ type Settings struct {
 	Pull string `json:"pull,omitempty"`
 	// Skipped lists the mounts whose contents are not uploaded, as the Compose file names them.
 	Skipped []string `json:"skipped,omitempty"`
+	// Transfers has its own file, because a released plugin rewrites the manifest in a pull. A mount stays a target once it is one,
+	// so a checkout that lacks its files does not make it small.
+	Transfers project.Transfers `json:"-"`
 }
 
 // Bundle is one revision of a project. Its archive contains these files, in which each line has fields
@@ -55,6 +55,7 @@ type Settings struct {
 //	directories       the absolute directories to create
 //	mounts            key, digest or "-" without an upload, and path below root
 //	files/PATH        the uploads
+//	transfers.json    Settings.Transfers, unless they are empty
 //	uploads-SERVICE   the keys of the mounts that a service can see
 //	targets-SERVICE   the paths at which it mounts something; absent if it has several containers or volumes_from
 type Bundle struct {
@@ -91,9 +92,6 @@ func lines(name string, items []string) entry {
 // Revision identifies the bundle.
 func (b *Bundle) Revision() string { return project.Digest(b.archive) }
 
-// Mounts reports whether a path, as a Compose file would name it, is uploaded.
-func (p *Project) Mounts(written string) bool { return p.uploads[p.uploadPath(written)] != nil }
-
 // Resembles reports whether a bundle looks like an earlier revision of the project, rather than like another application.
 func (p *Project) Resembles(b *Bundle) bool {
 	kept := sets.New(b.Services...).Intersection(sets.KeySet(p.model.Services)).Len()
@@ -126,9 +124,9 @@ func (p *Project) LostVariables(b *Bundle) (lost []string, all bool) {
 	return lost, all && len(lost) > 0
 }
 
-// Bundle reads the mounted files, and packs the project.
+// Bundle reads the mounted files, and packs the project. The largest mounts become targets until the rest fits into a Secret.
 func (p *Project) Bundle(s Settings) (*Bundle, error) {
-	b := &Bundle{manifest: manifest{Settings: s, Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles, BuildsAll: p.buildsAll}}
+	b := &Bundle{manifest: manifest{Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles, BuildsAll: p.buildsAll}}
 	b.Values = sets.List(p.values.Clone().Delete(b.Services...).Delete(""))
 	for _, name := range slices.Sorted(maps.Keys(p.variables)) {
 		if value := p.variables[name]; value != nil {
@@ -137,26 +135,54 @@ func (p *Project) Bundle(s Settings) (*Bundle, error) {
 			}
 		}
 	}
-	head, err := json.Marshal(b.manifest)
+	b.Settings = p.applicable(s)
+	listings, err := p.listUploads(&b.Settings)
 	if err != nil {
 		return nil, err
+	}
+	for {
+		fits, err := p.pack(b, listings)
+		if err != nil || fits {
+			return b, err
+		}
+		if len(listings) == 0 {
+			return nil, fmt.Errorf("%s: the project does not fit into a Secret, which holds 1 MiB: shorten its environment", p.source)
+		}
+		b.Transfers.Targets = append(b.Transfers.Targets, listings[0].Target)
+		listings = listings[1:]
+	}
+}
+
+// pack sets the archive of a bundle with some mounts, and reports whether it fits into a Secret.
+func (p *Project) pack(b *Bundle, listings []*listing) (fits bool, _ error) {
+	var size int64
+	for _, l := range listings {
+		size += l.packedSize
+	}
+	if size > maxUploadBytes {
+		return false, nil
+	}
+	head, err := json.Marshal(b.manifest)
+	if err != nil {
+		return false, err
 	}
 	model, err := encode(p.model)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
-	uploads, sizes, err := p.readUploads(s.Skipped)
+	uploads, err := p.readUploads(listings)
 	if err != nil {
-		return nil, err
+		return false, err
+	}
+	directories := sets.List(p.directories)
+	if len(b.Transfers.Targets) > 0 {
+		directories = append(directories, project.TransferGuard)
 	}
 	b.archive, err = compress(slices.Concat([]entry{
 		file(manifestFile, 0o600, head), file(scriptFile, 0o700, guestScript), file("compose.json", 0o600, model),
-		file("name", 0o600, []byte(p.model.Name)), file(pullFile, 0o600, []byte(s.Pull)), lines("directories", sets.List(p.directories)),
-	}, p.describeServices(), uploads))
-	if err == nil && len(b.archive)+len(head) > MaxArchiveBytes {
-		err = p.tooLarge(sizes)
-	}
-	return b, err
+		file("name", 0o600, []byte(p.model.Name)), file(pullFile, 0o600, []byte(b.Pull)), lines("directories", directories),
+	}, p.describeServices(), uploads, describeTransfers(b.Transfers)))
+	return len(b.archive)+len(head) <= MaxArchiveBytes, err
 }
 
 func compress(entries []entry) ([]byte, error) {
@@ -194,39 +220,6 @@ func (b *Bundle) WithPull(token string) (*Bundle, error) {
 	return changed, err
 }
 
-func mountKey(below string) string { return project.Digest([]byte(below))[:16] }
-
-// readUploads returns the file "mounts" and the uploads, and the size of each upload.
-func (p *Project) readUploads(skipped []string) (all []entry, sizes map[string]int64, _ error) {
-	var list []string
-	var total int64
-	sizes = map[string]int64{}
-	for _, below := range slices.Sorted(maps.Keys(p.uploads)) {
-		sum := "-"
-		if !slices.ContainsFunc(skipped, func(written string) bool { return p.uploadPath(written) == below }) {
-			entries, size, err := p.read(below)
-			if written := p.uploads[below].written; err != nil {
-				return nil, nil, fmt.Errorf("%s: %w; to start without the contents of %s, add --skip-mount %s", p.source, err, written, printable.ShellQuote(written))
-			}
-			if total += size; size > 0 {
-				sizes[below] = size
-			}
-			if len(entries) > 0 && total <= maxUploadBytes {
-				hash := sha256.New()
-				if err := writeArchive(hash, entries); err != nil {
-					return nil, nil, err
-				}
-				sum, all = hex.EncodeToString(hash.Sum(nil)), append(all, entries...)
-			}
-		}
-		list = append(list, mountKey(below)+" "+sum+" "+below)
-	}
-	if total > maxUploadBytes {
-		return nil, nil, p.tooLarge(sizes)
-	}
-	return append(all, lines("mounts", list)), sizes, nil
-}
-
 func (p *Project) describeServices() (entries []entry) {
 	var list []string
 	for _, s := range p.services {
@@ -255,6 +248,11 @@ func Open(archive []byte) (*Bundle, error) {
 	entries, err := b.entries()
 	if err != nil || len(entries) == 0 || json.Unmarshal(entries[0].content, &b.manifest) != nil {
 		return nil, damaged
+	}
+	for i := range entries {
+		if entries[i].header.Name == project.TransfersFile && json.Unmarshal(entries[i].content, &b.Transfers) != nil {
+			return nil, damaged
+		}
 	}
 	if i := slices.IndexFunc(entries, func(e entry) bool { return e.header.Name == servicesFile }); i >= 0 {
 		for line := range strings.Lines(string(entries[i].content)) {

@@ -2,5 +2,5 @@
 //
 // [Load] resolves the project as `docker compose config` does, and rewrites its paths for the guest.
 // [Project.Bundle] packs the result, the mounted files and guest.sh into a reproducible archive, whose
-// hash is the revision. In the guest, guest.sh applies each revision that arrives in the Secret.
+// hash is the revision. In the guest, the runner applies each revision that arrives in the Secret.
 package compose

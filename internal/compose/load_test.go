@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -169,27 +168,6 @@ func TestBadProjects(t *testing.T) {
 		_, err := load(t, project, Options{})
 		require.ErrorContains(t, err, want)
 		assert.NotContains(t, err.Error(), "my-password")
-	}
-}
-
-func TestLargeMountsCanBeSkipped(t *testing.T) {
-	random := make([]byte, 1<<20)
-	_, _ = rand.Read(random) // It never fails.
-	for size, content := range map[string]string{"1Mi": string(random), "more than 16Mi": strings.Repeat("x", maxUploadBytes+1)} {
-		project := oneService(`volumes: ["./data:/data", "./conf:/conf"]`)
-		project["data/db"], project["conf"] = content, "small"
-		p, err := load(t, project, Options{})
-		require.NoError(t, err)
-		_, err = p.Bundle(Settings{})
-		require.Regexp(t, `largest mounts are \./data \(`+size+`.*--skip-mount '\./data'$`, err)
-
-		_, b, packed := pack(t, project, Options{}, Settings{Skipped: []string{"data/"}})
-		assert.Equal(t, "small", packed["files/project/conf"])
-		read, _, err := FromSecret(b.Secret(guestproject.Credentials{}))
-		require.NoError(t, err)
-		assert.Equal(t, b.Settings, read.Settings)
-		_, err = Open(b.archive[:len(b.archive)-1])
-		assert.Error(t, err)
 	}
 }
 

@@ -10,13 +10,13 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"socialweb.computer/infra-apiserver/internal/util/filetree"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
@@ -109,8 +109,9 @@ func (p *Project) warnOfOwner(c *types.ServiceConfig, below string, sample []sam
 	}
 	written := p.uploads[below].written
 	for _, f := range sample {
-		h, err := accessInGuest(f.info)
-		if err != nil || !isDeniedWrite(c, h) {
+		file, err := filetree.Stat(filepath.Join(p.uploads[below].local, f.name))
+		h := headerOf(&file)
+		if err != nil || !isDeniedWrite(c, &h) {
 			continue
 		}
 		remedy := fmt.Sprintf(`set user: "%d:%d"`, h.Uid, h.Gid)
@@ -121,21 +122,6 @@ func (p *Project) warnOfOwner(c *types.ServiceConfig, below string, sample []sam
 			c.Name, c.User, path.Join(written, f.name), h.Uid, remedy, written)
 		return
 	}
-}
-
-// accessInGuest returns the owner and the mode that an upload gives a file.
-func accessInGuest(info fs.FileInfo) (*tar.Header, error) {
-	h, err := tar.FileInfoHeader(info, "")
-	if err != nil {
-		return nil, err
-	}
-	if runtime.GOOS == "windows" && !info.IsDir() {
-		h.Mode = 0o755
-	}
-	if max(h.Uid, h.Gid) > maxID {
-		h.Uid, h.Gid = 0, 0
-	}
-	return h, nil
 }
 
 // isDeniedWrite reports whether a file's owner can write it, but a service's numeric user cannot.

@@ -3,6 +3,8 @@ package compose
 import (
 	"archive/tar"
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -11,19 +13,18 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filetree"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
-	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
 const (
-	// maxUploadBytes limits the mounted files before compression. It is less than the runner compares.
+	// maxUploadBytes limits the mounted files in a Secret before compression. It is less than the runner compares.
 	maxUploadBytes = 16 << 20
-	// maxID is the highest owner that every guest can represent.
-	maxID = 65535
+	maxID          = project.MaxOwner
 )
 
 // upload is a mount that comes from the user's machine.
@@ -45,68 +46,142 @@ func file(name string, mode int64, content []byte) entry {
 	return entry{tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: mode, Size: int64(len(content))}, content}
 }
 
-// read returns the entries of the upload at a path below root, and their size. It leaves out the uploads
-// inside that one, and returns nothing if the path does not exist. It stops reading above maxUploadBytes.
-func (p *Project) read(below string) (entries []entry, size int64, _ error) {
-	u := p.uploads[below]
-	if u.local == "" {
-		u.inline.header.Name = "files/" + below
-		return []entry{u.inline}, u.inline.header.Size, nil
-	}
-	start, err := filepath.EvalSymlinks(u.local) // Docker also follows a link at the source.
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, nil
-	} else if err != nil {
-		return nil, 0, err
-	}
-	err = filepath.WalkDir(start, func(local string, d fs.DirEntry, err error) error {
-		name := path.Join(below, filepath.ToSlash(strings.TrimPrefix(local, start)))
-		switch nested := name != below && p.uploads[name] != nil; {
-		case nested && d.IsDir():
-			return fs.SkipDir
-		case err != nil:
-			return err
-		case nested || d.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0: // Sockets and devices are not data.
-			return nil
-		}
-		info, err := d.Info()
-		if err != nil {
-			return err
-		}
-		if size += info.Size(); size > maxUploadBytes {
-			return fs.SkipAll
-		}
-		e, err := readEntry("files/"+name, local, info)
-		entries = append(entries, e)
-		return err
-	})
-	return entries, size, err
+// listing has the files of an upload that may fit into the Secret.
+type listing struct {
+	project.Target
+	// dir is the upload's path without symbolic links.
+	dir   string
+	files []filetree.File
+	// packedSize is the number of bytes that the files add to the archive before compression.
+	packedSize int64
 }
 
-// readEntry keeps the numeric owner, because a container that runs as the user must be able to read the file.
-func readEntry(name, local string, info fs.FileInfo) (e entry, err error) {
-	var target string
-	if info.Mode().IsRegular() {
-		e.content, err = os.ReadFile(local)
-	} else if !info.IsDir() {
-		target, err = os.Readlink(local)
+// list returns the files of the upload at a path below root. It leaves out the uploads
+// inside that one, and finds nothing if the path does not exist. It stops above maxUploadBytes.
+func (p *Project) list(below string) (l *listing, err error) {
+	const headerSize = 512
+	l = &listing{Target: project.Target{Path: below, Nested: p.nestedIn(below), Version: 1}}
+	l.dir, err = filepath.EvalSymlinks(p.uploads[below].local) // Docker also follows a link at the source.
+	if errors.Is(err, fs.ErrNotExist) {
+		return l, nil
+	} else if err != nil {
+		return nil, err
 	}
-	if err != nil {
-		return e, err
-	}
-	h, err := tar.FileInfoHeader(info, target)
-	if err != nil {
-		return e, err
-	}
-	e.header = tar.Header{Typeflag: h.Typeflag, Name: name, Linkname: h.Linkname, Mode: h.Mode, Size: int64(len(e.content))}
-	if runtime.GOOS == "windows" && !info.IsDir() { // Docker makes every file executable there. MySQL ignores a file that all can write.
-		e.header.Mode = 0o755
-	}
-	if max(h.Uid, h.Gid) <= maxID {
-		e.header.Uid, e.header.Gid = h.Uid, h.Gid
-	}
-	return e, nil
+	err = filetree.Walk(l.dir, l.Omits, func(f filetree.File) error {
+		l.files = append(l.files, f)
+		l.packedSize += headerSize + f.Size
+		if f.HasContent() {
+			l.MinSize += f.Size
+		}
+		if l.packedSize > maxUploadBytes {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return l, err
 }
+
+// nestedIn returns the other uploads in an upload, relative to it.
+func (p *Project) nestedIn(below string) (nested []string) {
+	for _, other := range slices.Sorted(maps.Keys(p.uploads)) {
+		if relative, found := strings.CutPrefix(other, below+"/"); found {
+			nested = append(nested, relative)
+		}
+	}
+	return nested
+}
+
+// read returns the entries of the archive for a listing.
+func (l *listing) read() (entries []entry, err error) {
+	for i := range l.files {
+		f := &l.files[i]
+		e := entry{header: headerOf(f)}
+		e.header.Name = path.Join("files", l.Path, f.Path)
+		if f.Mode.IsRegular() {
+			if e.content, err = os.ReadFile(filepath.Join(l.dir, f.Path)); err != nil {
+				return nil, err
+			}
+		}
+		e.header.Size = int64(len(e.content))
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
+// headerOf keeps the numeric owner, because a container that runs as the user must be able to read the file.
+func headerOf(f *filetree.File) tar.Header {
+	h := tar.Header{Typeflag: tar.TypeReg, Linkname: f.Link, Mode: int64(f.Mode.Perm())}
+	switch f.Mode.Type() {
+	case fs.ModeDir:
+		h.Typeflag = tar.TypeDir
+	case fs.ModeSymlink:
+		h.Typeflag = tar.TypeSymlink
+	}
+	for flag, bit := range map[fs.FileMode]int64{fs.ModeSetuid: 0o4000, fs.ModeSetgid: 0o2000, fs.ModeSticky: 0o1000} {
+		if f.Mode&flag != 0 {
+			h.Mode |= bit
+		}
+	}
+	if max(f.UID, f.GID) <= maxID {
+		h.Uid, h.Gid = f.UID, f.GID
+	}
+	return h
+}
+
+// listUploads lists the mounts that are neither skipped nor known to be large, the largest first.
+func (p *Project) listUploads(s *Settings) (listings []*listing, _ error) {
+	for _, below := range slices.Sorted(maps.Keys(p.uploads)) {
+		large := slices.ContainsFunc(s.Transfers.Targets, func(t project.Target) bool { return t.Path == below })
+		if large || p.uploads[below].local == "" || p.isSkipped(s, below) {
+			continue
+		}
+		l, err := p.list(below)
+		if err != nil {
+			return nil, p.unreadable(below, err)
+		}
+		if len(l.files) > 0 {
+			listings = append(listings, l)
+		}
+	}
+	slices.SortStableFunc(listings, func(a, b *listing) int { return cmp.Compare(b.packedSize, a.packedSize) })
+	return listings, nil
+}
+
+func (p *Project) unreadable(below string, err error) error {
+	written := p.uploads[below].written
+	return fmt.Errorf("%s: %w; run the command as a user who can read it, or to start without the contents of %s, add --skip-mount %s",
+		p.source, err, written, printable.ShellQuote(written))
+}
+
+// readUploads returns the listed and the inline uploads, and the file "mounts".
+func (p *Project) readUploads(listings []*listing) (all []entry, err error) {
+	contents := map[string][]entry{}
+	for _, l := range listings {
+		if contents[l.Path], err = l.read(); err != nil {
+			return nil, p.unreadable(l.Path, err)
+		}
+	}
+	var mounts []string
+	for _, below := range slices.Sorted(maps.Keys(p.uploads)) {
+		entries, sum := contents[below], "-"
+		if u := p.uploads[below]; u.local == "" {
+			u.inline.header.Name = "files/" + below
+			entries = []entry{u.inline}
+		}
+		if len(entries) > 0 {
+			hash := sha256.New()
+			if err := writeArchive(hash, entries); err != nil {
+				return nil, err
+			}
+			sum = hex.EncodeToString(hash.Sum(nil))
+		}
+		all = append(all, entries...)
+		mounts = append(mounts, mountKey(below)+" "+sum+" "+below)
+	}
+	return append(all, lines("mounts", mounts)), nil
+}
+
+func mountKey(below string) string { return (&project.Target{Path: below}).Key() }
 
 func writeArchive(w io.Writer, entries []entry) error {
 	archive := tar.NewWriter(w)
@@ -119,22 +194,4 @@ func writeArchive(w io.Writer, entries []entry) error {
 		}
 	}
 	return archive.Close()
-}
-
-// tooLarge names the largest uploads, given their sizes by path below root.
-func (p *Project) tooLarge(sizes map[string]int64) error {
-	largest := slices.SortedFunc(maps.Keys(sizes), func(a, b string) int { return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(a, b)) })
-	if len(largest) == 0 {
-		return fmt.Errorf("%s: the project does not fit into a Secret, which holds 1 MiB: shorten its environment", p.source)
-	}
-	var names []string
-	for _, below := range largest[:min(len(largest), 3)] {
-		size := units.FormatSize(sizes[below])
-		if sizes[below] > maxUploadBytes {
-			size = "more than " + units.FormatSize(maxUploadBytes)
-		}
-		names = append(names, fmt.Sprintf("%s (%s)", p.uploads[below].written, size))
-	}
-	return fmt.Errorf("%s: the project does not fit into a Secret, which holds 1 MiB after compression; its largest mounts are %s; "+
-		"to start without the contents of one, add --skip-mount %s", p.source, strings.Join(names, ", "), printable.ShellQuote(p.uploads[largest[0]].written))
 }

@@ -22,8 +22,8 @@ const rollbackBackupTimeout = 20 * time.Second
 type Project interface {
 	// Ask sends a request to the runner. It returns an error only if there is no result.
 	Ask(ctx context.Context, q project.Request) (*project.Result, error)
-	// Build has the guest build the images that it lacks.
-	Build(ctx context.Context) error
+	// Supply has the guest build the images that it lacks, and sends the files that the Secret does not carry.
+	Supply(ctx context.Context) error
 	// Review shows the plan. An error cancels the update.
 	Review(ctx context.Context, plan *project.Plan) error
 	BackUp(ctx context.Context) (id string, _ error)
@@ -139,7 +139,7 @@ func (r *Rollout) resume(ctx context.Context) error {
 
 func (r *Rollout) stage(ctx context.Context) error {
 	r.Applied = false
-	if err := r.Project.Build(ctx); err != nil {
+	if err := r.Project.Supply(ctx); err != nil {
 		return err
 	}
 	result, err := r.require(ctx, project.Request{

@@ -15,7 +15,7 @@ const (
 	// Observing checks the deployed revision. Resuming finishes the watch that an earlier run has begun for it.
 	Observing State = "Observing"
 	Resuming  State = "Resuming"
-	// Staging builds and pulls the images. BackingUp has the plan reviewed, and takes a backup.
+	// Staging sends the files, and builds and pulls the images. BackingUp has the plan reviewed, and takes a backup.
 	Staging   State = "Staging"
 	BackingUp State = "BackingUp"
 	// Switching records the update in the guest, and then writes the Secret.

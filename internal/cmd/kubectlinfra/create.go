@@ -34,7 +34,7 @@ type createOptions struct {
 	output        string
 	// contract is the part of the name after a slash, or "".
 	contract string
-	// sourceBytes is the size of the backup that --from names, or 0.
+	// sourceBytes is the size of the backup that --from names, or of the data that deploy sends, or 0.
 	sourceBytes int64
 }
 

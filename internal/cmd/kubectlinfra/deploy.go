@@ -30,7 +30,7 @@ type deployOptions struct {
 	createOptions
 	compose.Options
 	registryAuth                          string
-	skipped                               []string
+	skipped, imports                      []string
 	pull, build, rollback, yes, stopFirst bool
 	rollout                               rollout.Options
 }
@@ -50,19 +50,21 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 			"to a new guest after the update.\n\nIf you press Ctrl-C or --timeout expires, an update that has begun continues.",
 		Example: "  kubectl infra deploy\n  kubectl infra deploy blog -f compose.yaml -f compose.prod.yaml --env-file prod.env --memory 2Gi\n" +
 			"  kubectl infra deploy --pull --rollback-on-failure\n  kubectl infra deploy blog --rollback\n  kubectl infra deploy staging --from blog@latest\n" +
-			"  kubectl infra deploy --dry-run -o yaml",
+			"  kubectl infra deploy --import db=db.tar.gz\n  kubectl infra deploy --dry-run -o yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.validate(cmd, args); err != nil {
 				return err
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), o.timeout)
-			defer cancel()
+			ctx, cancel := context.WithCancelCause(cmd.Context())
+			defer cancel(nil)
 			r := &deployRun{deployOptions: o, cmd: cmd, factory: f, steps: o.progress(s)}
+			r.deadline = time.AfterFunc(o.timeout, func() { cancel(context.DeadlineExceeded) })
+			defer r.deadline.Stop()
 			err := r.run(ctx)
 			r.steps.show("")
 			switch {
 			case err != nil && cmd.Context().Err() != nil:
-				return &exit{code: interrupted, err: errors.New("interrupted: a build stops, but whatever else has begun continues; to follow it, run the command again")}
+				return &exit{code: interrupted, err: errors.New("interrupted: a build or an upload stops, but whatever else has begun continues; to finish the deploy, run the command again")}
 			case err != nil && ctx.Err() != nil:
 				return fmt.Errorf("the project was not ready after %s; to keep waiting, run the command again: %w", o.timeout, err)
 			case err != nil && r.isUndecided(err):
@@ -78,6 +80,8 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringArrayVar(&o.Profiles, "profile", nil, `Profile whose services also run. You can repeat the flag. "" selects none.`)
 	flags.StringVar(&o.registryAuth, "registry-auth", "", `Docker's config.json with the passwords for private images. "" removes the passwords.`)
 	flags.StringArrayVar(&o.skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
+	flags.StringArrayVar(&o.imports, "import", nil, "Fill a named volume before its first use: VOLUME=SOURCE, where SOURCE is a directory, "+
+		"a tar file with or without gzip, or - for the standard input. You can repeat the flag. It is not remembered.")
 	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, including those of base images, and pin the images that it now names. "+
 		"With NAME, and without a Compose file in the current directory, this uses the deployed project, and builds nothing.")
 	o.addRolloutFlags(flags)
@@ -88,8 +92,8 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, `Published TCP port that anyone can reach, such as 80 or http=8080. The host chooses the public port. You can repeat the flag. "" closes all.`)
 	flags.StringVar(&o.from, "from", "", `Start a new project with the data of a backup: NAME@ID, where ID can be "latest".`)
 	flags.BoolVar(&o.stopFirst, "stop-first", false, "In a move or a restore, end the old guest before the new one starts if the host has no room for both.")
-	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask for confirmation. A rollback then keeps the present data.")
-	flags.DurationVar(&o.timeout, "timeout", time.Hour, "How long to wait until the project works.")
+	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask for confirmation. A rollback then keeps the present data, and a large mount keeps the files that your copy lacks.")
+	flags.DurationVar(&o.timeout, "timeout", time.Hour, "How long to wait until the project works. Without this flag, the time starts again while data is uploaded.")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
 	flags.StringVarP(&o.output, "output", "o", "", "With --dry-run, print the Secret and the Infra. One of: (json, yaml).")
 	completeFlag(cmd, "output", oneOf("json", "yaml"))
@@ -113,12 +117,12 @@ func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
 	case len(args) == 1:
 		o.Name = args[0]
 	}
-	for _, name := range []string{"pull", "build", "from", "skip-mount", "rollback-on-failure", "unattended", "resume"} {
+	for _, name := range []string{"pull", "build", "from", "skip-mount", "import", "rollback-on-failure", "unattended", "resume"} {
 		if o.rollback && cmd.Flags().Changed(name) {
 			return usage(cmd, "--rollback cannot be combined with --%s", name)
 		}
 	}
-	return cmp.Or(o.checkTimeout(cmd), o.completeRollout(cmd))
+	return cmp.Or(o.checkTimeout(cmd), o.checkImports(cmd), o.completeRollout(cmd))
 }
 
 // deployRun is one run of `kubectl infra deploy`.
@@ -127,6 +131,8 @@ type deployRun struct {
 	cmd     *cobra.Command
 	factory *factory
 	steps   *progress
+	// deadline ends the run after --timeout.
+	deadline *time.Timer
 	// client and options are nil in a client dry run that cannot reach a server.
 	client  *client.Client
 	options *client.DataOptions
@@ -139,6 +145,8 @@ type deployRun struct {
 	before *client.Deployment
 	// credentials are those in the Secret.
 	credentials project.Credentials
+	// transfers are those of the revision to deploy.
+	transfers project.Transfers
 
 	update *client.ProjectUpdate
 	// log receives the guest's output. With --quiet, heldLog keeps it for a failure.
@@ -161,6 +169,7 @@ func (r *deployRun) run(ctx context.Context) error {
 	}
 	r.before, r.update = r.stored.Infra, r.newUpdate()
 	defer r.update.Close()
+	defer r.update.Files.Close()
 	if err := r.pack(ctx); err != nil {
 		return r.explain(ctx, err)
 	}
@@ -170,6 +179,9 @@ func (r *deployRun) run(ctx context.Context) error {
 		for i := range p.Builds {
 			r.log.Add(p.Builds[i].Secrets)
 		}
+	}
+	if err := r.checkFirstData(ctx, wanted); err != nil {
+		return err
 	}
 	r.warnOfUnusedPorts(wanted)
 	if r.dryRun != dryRunNone {

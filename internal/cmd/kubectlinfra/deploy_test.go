@@ -130,3 +130,32 @@ func TestResumeAsksForARetryWhileTheServerIsDown(t *testing.T) {
 	require.Equal(t, 75, exitCode("--resume"))
 	require.Equal(t, 1, exitCode("--unattended"))
 }
+
+func TestDeployChecksTheDataBeforeItCreatesAGuest(t *testing.T) {
+	t.Parallel()
+	down := httptest.NewServer(nil)
+	down.Close()
+	dir := t.TempDir()
+	project := `{name: blog, volumes: {db: {}}, services: {web: {image: nginx, volumes: ["db:/db", "./dump.sql:/dump.sql"]}}}`
+	require.NoError(t, os.WriteFile(dir+"/compose.yaml", []byte(project), 0o600))
+	require.NoError(t, os.WriteFile(dir+"/dump.sql", nil, 0o600))
+	require.NoError(t, os.Truncate(dir+"/dump.sql", 12<<30))
+	for flags, want := range map[string]string{
+		"":                                       "on a disk of 10Gi: add --storage 20Gi",
+		"--storage=20Gi --max-backup-size=1Gi":   "add --max-backup-size 25Gi",
+		"--storage=40Gi -o yaml --import=db=DIR": "does not contain the files of the volume db, ./dump.sql",
+		"--skip-mount=dump.sql":                  "names a file, which a new guest lacks",
+		"--import=db":                            "use VOLUME=SOURCE",
+		"--import=data=DIR":                      `no service mounts a named volume "data"`,
+		"--import=db=DIR --import=db=-":          "specify only one",
+		"--import=db=DIR/missing":                "check the path",
+		"--import=db=DIR/compose.yaml":           "it is no tar archive",
+		"--import=db=-":                          "it is empty",
+	} {
+		var messages strings.Builder
+		args := []string{"--kubeconfig", os.DevNull, "--server", down.URL, "deploy", "--dry-run", "-f", dir + "/compose.yaml"}
+		args = append(args, strings.Fields(strings.ReplaceAll(flags, "DIR", dir))...)
+		Run(t.Context(), args, Streams{In: strings.NewReader(""), Out: io.Discard, Err: &messages, Clock: clock.RealClock{}})
+		require.Contains(t, messages.String(), want, flags)
+	}
+}

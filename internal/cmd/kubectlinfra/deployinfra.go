@@ -151,6 +151,7 @@ func (r *deployRun) preview(ctx context.Context, wanted *client.Deployment) (err
 			r.warn("%v", err)
 		}
 	}
+	r.warnOfOmittedFiles()
 	if r.output == "" {
 		r.printOutcome(wanted, r.stored.Has(r.update.Secret), false)
 		return nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/compose"
@@ -15,7 +14,7 @@ import (
 
 // pack determines the data of the Secret.
 func (r *deployRun) pack(ctx context.Context) error {
-	for _, name := range []string{"registry-auth", "build", "skip-mount", "profile", "env-file"} {
+	for _, name := range []string{"registry-auth", "build", "skip-mount", "import", "profile", "env-file"} {
 		if r.project == nil && !r.rollback && r.cmd.Flags().Changed(name) {
 			return fmt.Errorf("--%s requires the project's files, so run the command in its directory, or specify -f FILE", name)
 		}
@@ -31,7 +30,7 @@ func (r *deployRun) pack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.update.Secret = bundle.Secret(credentials)
+	r.update.Secret, r.transfers = bundle.Secret(credentials), bundle.Transfers
 	if !r.pull {
 		return nil
 	}
@@ -71,13 +70,15 @@ func (r *deployRun) bundle(ctx context.Context) (*compose.Bundle, error) {
 		}
 		settings = r.deployed.Settings
 	}
+	if r.stored.Infra == nil { // The Secret has outlasted a deleted project.
+		settings.Transfers.Targets = nil
+	}
 	if r.cmd.Flags().Changed("skip-mount") {
-		settings.Skipped = slices.DeleteFunc(r.skipped, func(path string) bool { return path == "" })
-		if i := slices.IndexFunc(settings.Skipped, func(path string) bool { return !r.project.Mounts(path) }); i >= 0 {
-			return nil, fmt.Errorf("--skip-mount %q: the project uploads no such path: write it as the Compose file does", settings.Skipped[i])
+		if err := r.project.Skip(&settings, r.skipped); err != nil {
+			return nil, fmt.Errorf("--skip-mount %w", err)
 		}
 	}
-	return r.project.Bundle(settings)
+	return r.bundleWithFiles(ctx, settings)
 }
 
 // checkRelated keeps a project from replacing another one by mistake. Many are in a directory with a name such as docker.

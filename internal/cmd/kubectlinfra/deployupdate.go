@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -34,6 +35,7 @@ func (r *deployRun) newUpdate() *client.ProjectUpdate {
 	return &client.ProjectUpdate{
 		Client: r.client, Options: r.options, Project: r.stored, Connect: connectWithSSH(r.client, r.log),
 		Log: r.log, Review: r.review, AwaitFirstGuest: r.awaitFirstGuest, Complete: r.complete, Rollout: rollout.Rollout{Options: r.rollout},
+		Files: filecopy.Copy{Project: r.args(), User: copyingUser{r}},
 	}
 }
 

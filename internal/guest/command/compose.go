@@ -62,7 +62,7 @@ func runProject(s streams, args []string) (int, error) {
 		}
 		return 0, err
 	case "compose":
-		return 0, execCompose(r, args[1:], s.err)
+		return 0, execCompose(ctx, r, args[1:], s.err)
 	case "install":
 		return 0, r.Install(ctx, os.Getenv(guest.SecretsVariable), s.err)
 	case "serve":
@@ -112,8 +112,8 @@ func inheritImages(r *runner.Runner, in io.Reader) error {
 	return r.Inherit(record)
 }
 
-func execCompose(r *runner.Runner, args []string, messages io.Writer) error {
-	args, environment, err := r.ComposeCommand(args, messages)
+func execCompose(ctx context.Context, r *runner.Runner, args []string, messages io.Writer) error {
+	args, environment, err := r.ComposeCommand(ctx, args, messages)
 	if err != nil {
 		return err
 	}

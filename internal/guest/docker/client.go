@@ -188,6 +188,12 @@ func (c *Client) Volumes(ctx context.Context) ([]Volume, error) {
 	return list.Volumes, err
 }
 
+// CreateVolume creates a local volume, or returns the one that has the name.
+func (c *Client) CreateVolume(ctx context.Context, name string, labels map[string]string) (created Volume, _ error) {
+	err := c.call(ctx, http.MethodPost, "/volumes/create", map[string]any{"Name": name, "Labels": labels}, &created)
+	return created, err
+}
+
 // RemoveVolume deletes a volume that no container has.
 func (c *Client) RemoveVolume(ctx context.Context, name string) error {
 	return c.remove(ctx, "/volumes/"+url.PathEscape(name))

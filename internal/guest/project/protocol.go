@@ -10,8 +10,10 @@ import (
 // These are versions of the protocol.
 const (
 	// Version increases whenever a plugin requires more of the runner.
-	Version = 3
-	// OldestVersion is enough for an update without Watch.
+	Version = 4
+	// WatchVersion is enough for an update without a transfer.
+	WatchVersion = 3
+	// OldestVersion is enough for an update that also has no Watch.
 	OldestVersion = 2
 )
 
@@ -109,7 +111,7 @@ type Request struct {
 	// StartTimeout replaces DefaultStartTimeout in a watched update, unless it is 0.
 	StartTimeout time.Duration `json:"startTimeout,omitempty"`
 
-	// HostFree is the number of bytes that the guest's host has free at least, or nil. A pull or a build ends before it has used them.
+	// HostFree is the number of bytes that the guest's host has free at least, or nil. A pull, a build or a transfer ends before it has used them.
 	HostFree *int64 `json:"hostFree,omitempty"`
 
 	Images  []string `json:"images,omitempty"`
@@ -123,6 +125,13 @@ type Request struct {
 	// Pull refreshes the base images. Room is the number of bytes that all saved images may have.
 	Pull bool  `json:"pull,omitempty"`
 	Room int64 `json:"room,omitempty"`
+
+	Target Target `json:"target,omitzero"`
+	// Source names the origin of an import.
+	Source  string `json:"source,omitempty"`
+	Restart bool   `json:"restart,omitempty"`
+	// Delete is true if the user has agreed to delete the files that the list lacks.
+	Delete bool `json:"delete,omitempty"`
 }
 
 // Answer is a message from the runner. A request gets any number of answers with a Log, and then one with a Result.
@@ -154,14 +163,16 @@ const (
 type Result struct {
 	Outcome Outcome `json:"outcome"`
 	// Message explains any outcome other than Succeeded. Like a Log, it can contain the project's variables.
-	Message  string                `json:"message,omitempty"`
-	Warnings []string              `json:"warnings,omitempty"`
-	Plan     *Plan                 `json:"plan,omitempty"`
-	Archive  []byte                `json:"archive,omitempty"`
-	Backup   string                `json:"backup,omitempty"`
-	Images   []string              `json:"images,omitempty"`
-	Indexes  []int                 `json:"indexes,omitempty"`
-	Report   *projectreport.Report `json:"report,omitempty"`
+	Message    string                `json:"message,omitempty"`
+	Warnings   []string              `json:"warnings,omitempty"`
+	Plan       *Plan                 `json:"plan,omitempty"`
+	Archive    []byte                `json:"archive,omitempty"`
+	Backup     string                `json:"backup,omitempty"`
+	Images     []string              `json:"images,omitempty"`
+	Indexes    []int                 `json:"indexes,omitempty"`
+	Report     *projectreport.Report `json:"report,omitempty"`
+	Holding    Holding               `json:"holding,omitzero"`
+	Difference Difference            `json:"difference,omitzero"`
 	// Disturbed is true if Watch was Interrupted because the user has stopped a service.
 	Disturbed bool `json:"disturbed,omitempty"`
 	// CanRollBack is true if Expect has found another revision that has worked, or Unbuilt has found any.

@@ -100,7 +100,7 @@ func (v *revision) identity() (string, error) {
 	hash := sha256.New()
 	fmt.Fprintln(hash, v.pins)
 	err = eachEntry(archive, func(h *tar.Header, content io.Reader) error {
-		if h.Name != "compose.json" && !strings.HasPrefix(h.Name, "files/") {
+		if h.Name != "compose.json" && h.Name != project.TransfersFile && !strings.HasPrefix(h.Name, "files/") {
 			return nil
 		}
 		fmt.Fprintf(hash, "%q %c %o %q %d\n", h.Name, h.Typeflag, h.Mode&^0o022, h.Linkname, h.Size)

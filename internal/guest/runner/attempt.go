@@ -53,7 +53,9 @@ type attempt struct {
 	AfterOutage bool
 	// Refusal says why the Secret's revision cannot be staged. The attempt then starts the active revision.
 	Refusal string
-	// Substitution is a warning that the attempt starts the last good revision, because the data lacks an image of the Secret's.
+	// AwaitsData is true if the Secret's revision lacks the files of a transfer.
+	AwaitsData bool
+	// Substitution is a warning that the attempt starts the last good revision, because the data lacks an image or files of the Secret's.
 	Substitution string
 	// Revision is the revision that the attempt starts.
 	Revision string
@@ -108,6 +110,7 @@ func nextAttempt(last *attempt, secret project.SecretID, session string, request
 		return next
 	case last.Phase == phaseDone && last.Outcome != project.Succeeded && !now.Before(last.RetryAt):
 		next.Trigger, next.Message, next.RetryDelay = byTimer, last.Message, last.RetryDelay
+		next.AwaitsData = last.AwaitsData
 		return next
 	}
 	return nil

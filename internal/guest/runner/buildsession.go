@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -53,22 +52,5 @@ func (s *session) synchronize(ctx context.Context, q *project.Request) (indexes 
 		}
 		return missing, s.makeRoom(ctx, size)
 	}
-	return nil, s.upload(s.mirror, &dataReader{requests: s.requests})
-}
-
-// dataReader reads the bytes of Data requests until an empty one.
-type dataReader struct {
-	requests <-chan incoming
-	rest     []byte
-}
-
-func (r *dataReader) Read(p []byte) (int, error) {
-	if len(r.rest) == 0 {
-		if r.rest = (<-r.requests).data; len(r.rest) == 0 {
-			return 0, io.EOF
-		}
-	}
-	n := copy(p, r.rest)
-	r.rest = r.rest[n:]
-	return n, nil
+	return nil, s.upload(s.mirror, s.data(ctx))
 }

@@ -91,6 +91,8 @@ func (r *Runner) checkAttempt(a *attempt, id project.SecretID, revision string) 
 		return failCheck(projectreport.RunnerDown, project.Unit+" is not running in the guest: a deploy starts it")
 	case a.DockerDown:
 		return docker.ErrDown
+	case a.Secret == id && a.AwaitsData && a.Revision == "":
+		return failCheck(projectreport.DataMissing, a.Message)
 	case a.Secret == id && (a.Refusal != "" || a.Message != "" && a.CreatedAt.IsZero()):
 		return failCheck(projectreport.NotApplied, "the project's last update has failed: "+cmp.Or(a.Refusal, a.Message))
 	case a.Secret != id || a.CreatedAt.IsZero() || a.Phase == phaseStopped:

@@ -41,7 +41,7 @@ func (r *Runner) cleanUp(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
-	if err := r.remove(r.local("work")); err != nil {
+	if err := errors.Join(r.remove(r.local("work")), r.forgetSpools()); err != nil {
 		return err
 	}
 	pins, err := r.forgetRevisions()

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +15,7 @@ import (
 )
 
 // ComposeCommand returns the arguments and the additional environment of a Compose command in the project.
-func (r *Runner) ComposeCommand(args []string, messages io.Writer) (all, environment []string, _ error) {
+func (r *Runner) ComposeCommand(ctx context.Context, args []string, messages io.Writer) (all, environment []string, _ error) {
 	if r.revisionOf(active) == "" {
 		return nil, nil, errors.New("the project has not started yet: kubectl infra deploy shows why")
 	}
@@ -25,6 +26,9 @@ func (r *Runner) ComposeCommand(args []string, messages io.Writer) (all, environ
 	if err := os.Symlink(r.secrets(project.KeyRegistry), config); err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, nil, err
 	}
+	if err := r.checkDataFor(ctx, args); err != nil {
+		return nil, nil, err
+	}
 	flags, err := r.skipMigrations(args, messages)
 	if err != nil {
 		return nil, nil, err
@@ -33,11 +37,27 @@ func (r *Runner) ComposeCommand(args []string, messages io.Writer) (all, environ
 	return append([]string{"docker", "compose"}, v.composeArgs(args...)...), []string{"DOCKER_CONFIG=" + path.Dir(config)}, nil
 }
 
+func startsServices(verb string) bool {
+	return slices.Contains([]string{"up", "start", "restart", "run", "scale"}, verb)
+}
+
+// checkDataFor refuses a command that would start a service without its data.
+func (r *Runner) checkDataFor(ctx context.Context, args []string) error {
+	if !startsServices(project.ParseComposeArgs(args).Verb) {
+		return nil
+	}
+	v, err := r.linked(active)
+	if err != nil {
+		return err
+	}
+	return r.requireData(ctx, v, false)
+}
+
 // skipMigrations returns the flags with which a command repeats no finished migration that it does not name.
 func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, error) {
 	command := project.ParseComposeArgs(args)
 	verb := command.Verb
-	if !slices.Contains([]string{"up", "start", "restart", "run", "scale"}, verb) {
+	if !startsServices(verb) {
 		return nil, nil
 	}
 	v, err := r.linked(active)

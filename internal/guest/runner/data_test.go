@@ -60,7 +60,7 @@ func TestComposeCommandSkipsAMigrationUnlessItNamesIt(t *testing.T) {
 	for command, want := range map[string]string{
 		"up -d": `"scale":0`, "--profile up run web manage migrate": `"scale":0`, "restart": `"required":false`, "up migrate": "", "logs up": "",
 	} {
-		args, _, err := g.ComposeCommand(strings.Fields(command), io.Discard)
+		args, _, err := g.ComposeCommand(t.Context(), strings.Fields(command), io.Discard)
 		require.NoError(t, err)
 		if added := args[6 : len(args)-len(strings.Fields(command))]; want == "" {
 			require.Empty(t, added, command)
@@ -81,7 +81,7 @@ func TestComposeCommandRefusesAMigrationThatItCannotSkip(t *testing.T) {
 		"run -Tu db web", "run -uadmin web db", "run -Tunode web db", "run --env-from-file db web",
 		"up --no-deps --no-deps=false web", "run --name --no-deps web", "run --labels db web",
 	} {
-		_, _, err := g.ComposeCommand(strings.Fields(command), io.Discard)
+		_, _, err := g.ComposeCommand(t.Context(), strings.Fields(command), io.Discard)
 		require.ErrorContains(t, err, "would run the migration migrate again", command)
 	}
 	for _, command := range []string{
@@ -89,7 +89,7 @@ func TestComposeCommandRefusesAMigrationThatItCannotSkip(t *testing.T) {
 		"run -Tu web db", "run --user=web db", "up -dw db", "up --no-deps=true web", "--profile up up --future=1 -- db",
 	} {
 		var messages strings.Builder
-		_, _, err := g.ComposeCommand(strings.Fields(command), &messages)
+		_, _, err := g.ComposeCommand(t.Context(), strings.Fields(command), &messages)
 		require.NoError(t, err, command)
 		require.Empty(t, messages.String(), command)
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -100,6 +101,9 @@ func (d *fakeDocker) Start(_ context.Context, id string) error {
 }
 
 func (d *fakeDocker) run(c *fakeContainer) {
+	if d.g.onRun != nil {
+		d.g.onRun(c)
+	}
 	c.State.Status, c.State.StartedAt, c.State.ExitCode, c.stopped = docker.Running, d.g.now, 0, false
 	if c.service.attributes["healthcheck"] != nil {
 		c.State.Health.Status = docker.Starting
@@ -152,6 +156,16 @@ func (d *fakeDocker) Remove(_ context.Context, id string) error {
 
 func (d *fakeDocker) Volumes(context.Context) ([]docker.Volume, error) {
 	return slices.Clone(d.volumes), d.call(false, func() error { return nil })
+}
+
+func (d *fakeDocker) CreateVolume(_ context.Context, name string, labels map[string]string) (docker.Volume, error) {
+	created := docker.Volume{Name: name, Driver: "local", Mountpoint: "/volumes/" + name, Labels: labels}
+	return created, d.call(true, func() error {
+		if stateOfVolume(volume{Name: name}, d.volumes) == volumeAbsent {
+			d.volumes = append(d.volumes, created)
+		}
+		return os.MkdirAll(d.g.path(created.Mountpoint), 0o755)
+	})
 }
 
 func (d *fakeDocker) RemoveVolume(_ context.Context, name string) error {

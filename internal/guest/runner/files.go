@@ -131,10 +131,12 @@ func (f files) readSecret() (s project.Secret, err error) {
 
 // These are the locks. Whatever adds revisions or images shares imagesLock, so a pull that hangs blocks only
 // the cleanup. The service holds serviceLock for as long as it runs, and a session holds buildLock while it uses the contexts.
+// Whatever changes the spool of a transfer or the index of a target holds transferLock.
 const (
-	imagesLock  = "images.lock"
-	serviceLock = "service.lock"
-	buildLock   = "build.lock"
+	imagesLock   = "images.lock"
+	serviceLock  = "service.lock"
+	buildLock    = "build.lock"
+	transferLock = "transfer.lock"
 )
 
 // tryLock returns nil if another process has the lock. The argument how is unix.LOCK_SH or unix.LOCK_EX.

@@ -63,8 +63,8 @@ type guestModel struct {
 	// filled is the disk space that builds have used, and builds counts them.
 	filled atomic.Int64
 	builds int
-	// onStop runs when a container receives its signal.
-	onStop func(*fakeContainer)
+	// onStop runs when a container receives its signal, and onRun when anything starts it.
+	onStop, onRun func(*fakeContainer)
 }
 
 func newGuest(t *testing.T) *guestModel {
@@ -375,7 +375,10 @@ type spec struct {
 	file, pull string
 	files      map[string]string
 	owner      int
+	transfers  project.Transfers
 }
+
+var siteKey = (&project.Target{Path: "project/site"}).Key()
 
 func writeTar(to io.Writer, files map[string]string, owner int) {
 	archive := tar.NewWriter(to)
@@ -398,8 +401,12 @@ func (p spec) secret() project.Secret {
 	}
 	file, _ := json.Marshal(model)
 	all := map[string]string{"compose.json": string(file), "name": "test", "pull": p.pull, "manifest.json": `{"values": ["` + modelPassword + `"]}`}
+	if len(p.transfers.Targets)+len(p.transfers.Placeholders) > 0 {
+		transfers, _ := json.Marshal(p.transfers)
+		all[project.TransfersFile], all["mounts"] = string(transfers), fmt.Sprintln(siteKey, noUpload, "project/site")
+	}
 	if len(p.files) > 0 {
-		all["mounts"], all["files/project/site/"] = fmt.Sprintln("key", project.Digest(fmt.Append(nil, p.files, p.owner)), "project/site"), ""
+		all["mounts"], all["files/project/site/"] = fmt.Sprintln(siteKey, project.Digest(fmt.Append(nil, p.files, p.owner)), "project/site"), ""
 	}
 	for name, content := range p.files {
 		all["files/project/site/"+name] = content
@@ -413,7 +420,7 @@ func (p spec) secret() project.Secret {
 		repository, _, _ := strings.Cut(s["image"].(string), ":")
 		all["services"] += fmt.Sprintln(name, kind, 1, s["image"], repository, "")
 		if all["targets-"+name] = ""; strings.Contains(fmt.Sprint(s["volumes"]), "project/site") {
-			all["uploads-"+name] = "key\n"
+			all["uploads-"+name] = siteKey + "\n"
 		}
 		if s["volumes_from"] != nil {
 			delete(all, "targets-"+name)

@@ -3,9 +3,11 @@ package runner
 import (
 	"cmp"
 	"maps"
+	"path"
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -105,20 +107,32 @@ func hasMounts(c *docker.Container, s *service) bool {
 }
 
 // writers returns the running containers that can write to a directory of the guest, or to a part of it.
-func writers(dir string, o observed) (list []docker.Container) {
-	for _, c := range o.containers {
-		writes := func(m docker.Mount) bool {
-			source := m.Source
-			if i := slices.IndexFunc(o.volumes, func(v docker.Volume) bool { return v.Name == m.Name }); i >= 0 {
-				source = cmp.Or(o.volumes[i].Options["device"], source)
-			}
-			return m.RW && source != "" && (project.Within(dir, source) || project.Within(source, dir))
-		}
-		if !c.Idle() && slices.ContainsFunc(c.Mounts, writes) {
-			list = append(list, c)
-		}
+func writers(dir string, o observed) []docker.Container {
+	return o.runningWith(func(m docker.Mount) bool { return m.RW && o.overlaps(m, dir) })
+}
+
+// users returns the running containers that can read a target, or a part of it.
+func users(t project.Target, o observed) []docker.Container {
+	if t.Volume != "" {
+		return o.runningWith(func(m docker.Mount) bool { return m.Name == t.Volume })
 	}
-	return list
+	dir := path.Join(project.Root, t.Path)
+	return o.runningWith(func(m docker.Mount) bool {
+		return o.overlaps(m, dir) && !t.IsNested(strings.TrimPrefix(m.Source, dir+"/"))
+	})
+}
+
+func (o observed) runningWith(matches func(docker.Mount) bool) []docker.Container {
+	return slices.DeleteFunc(slices.Clone(o.containers), func(c docker.Container) bool { return c.Idle() || !slices.ContainsFunc(c.Mounts, matches) })
+}
+
+// overlaps reports whether a mount shows a directory of the guest, or a part of it.
+func (o observed) overlaps(m docker.Mount, dir string) bool {
+	source := m.Source
+	if i := slices.IndexFunc(o.volumes, func(v docker.Volume) bool { return v.Name == m.Name }); i >= 0 {
+		source = cmp.Or(o.volumes[i].Options["device"], source)
+	}
+	return source != "" && (project.Within(dir, source) || project.Within(source, dir))
 }
 
 // stopOrder groups containers so that each one stops after those that depend on it.

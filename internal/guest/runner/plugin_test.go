@@ -1,9 +1,12 @@
 package runner
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
@@ -24,16 +28,20 @@ var errPluginDied = errors.New("the plugin has died")
 type pluginModel struct {
 	*guestModel
 	// file is the deployed project, and pulled counts the pulls.
-	file    spec
-	pulled  int
-	session *session
-	rollout *rollout.Rollout
-	output  strings.Builder
+	file     spec
+	pulled   int
+	session  *session
+	rollout  *rollout.Rollout
+	output   strings.Builder
+	reviewed *project.Plan
 	// dieAfter is the number of steps and seconds before the plugin dies, or 0. before runs before each of them.
 	dieAfter    int
 	before      func()
 	backups     int
 	storageDown bool
+	copy        filecopy.Copy
+	// sent counts the bytes of contents. Unless cutAfter is 0, the connection breaks after that many.
+	sent, cutAfter int
 }
 
 func newPlugin(t *testing.T, file spec) *pluginModel {
@@ -132,9 +140,39 @@ func (p *pluginModel) Ask(ctx context.Context, q project.Request) (*project.Resu
 	return &result, nil
 }
 
-func (p *pluginModel) Build(context.Context) error { return p.live() }
+func (p *pluginModel) Supply(ctx context.Context) error {
+	if err := p.copy.Send(ctx, p.askWithData, p.rollout.Wanted.ID()); err != nil {
+		return err
+	}
+	return p.live()
+}
 
-func (p *pluginModel) Review(context.Context, *project.Plan) error { return p.live() }
+func (p *pluginModel) askWithData(ctx context.Context, q project.Request, write func(io.Writer) error) (*project.Result, error) {
+	var data bytes.Buffer
+	if write != nil {
+		if err := write(&data); err != nil {
+			return nil, err
+		}
+	}
+	if q.Operation == project.Send {
+		data.Truncate(min(data.Len(), cmp.Or(p.cutAfter, data.Len())))
+		p.sent += data.Len()
+	}
+	requests := make(chan incoming, 1)
+	requests <- incoming{data: data.Bytes()}
+	close(requests)
+	p.session.requests = requests
+	result, err := p.Ask(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return result, rollout.ErrorOf(result)
+}
+
+func (p *pluginModel) Review(_ context.Context, plan *project.Plan) error {
+	p.reviewed = plan
+	return p.live()
+}
 
 func (p *pluginModel) BackUp(context.Context) (string, error) {
 	if p.storageDown {

@@ -153,6 +153,7 @@ func (r *Runner) conclude(a *attempt, outcome project.Outcome, message string) {
 
 func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Secret, log io.Writer) error {
 	plan, err := r.stage(ctx, secret, log)
+	a.AwaitsData = errors.Is(err, errDataMissing)
 	if err == nil {
 		if a.requested() { // It has shown the plan.
 			a.Shown = plan.Warnings
@@ -166,7 +167,7 @@ func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Se
 		return err
 	}
 	last := r.revisionOf(good)
-	if last != "" && last != a.Secret.Revision && (errors.Is(err, errUnbuilt) || r.hasLostInheritedImage(ctx, secret)) {
+	if last != "" && last != a.Secret.Revision && (errors.Is(err, errUnbuilt) || a.AwaitsData || r.hasLostInheritedImage(ctx, secret)) {
 		a.Substitution = "the last project that worked runs instead of the deployed one, because " + err.Error()
 	} else {
 		a.Refusal, last = err.Error(), r.revisionOf(active)

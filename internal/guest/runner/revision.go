@@ -31,8 +31,9 @@ type revision struct {
 	// name is the name of the project.
 	name string
 	// services contains the services of the active profiles.
-	services []*service
-	uploads  []upload
+	services  []*service
+	uploads   []upload
+	transfers project.Transfers
 	// pins has the reference with a digest for each image.
 	pins map[string]string
 	resources
@@ -104,6 +105,8 @@ type mount struct {
 type upload struct {
 	// digest is noUpload if the archive does not have its contents. The path is below project.Root.
 	key, digest, path string
+	// version is that of the target, or 0 unless the mount is large.
+	version int
 }
 
 const noUpload = "-"
@@ -157,9 +160,12 @@ func loadRevision(id, dir string) (*revision, error) {
 	}
 	v.name, v.resources = text(v.file("name")), model.resources
 	v.pins = parsePins(text(v.file(project.PinsFile)))
+	if v.transfers, err = readJSON[project.Transfers](v.file(project.TransfersFile)); err != nil {
+		return nil, fmt.Errorf("%s is damaged: %w", v.file(project.TransfersFile), err)
+	}
 	for _, line := range v.lines("mounts") {
 		f := fields(line, 3)
-		v.uploads = append(v.uploads, upload{key: f[0], digest: f[1], path: f[2]})
+		v.uploads = append(v.uploads, upload{key: f[0], digest: f[1], path: f[2], version: v.targetVersion(f[0])})
 	}
 	for _, line := range v.lines("services") {
 		f := fields(line, 6)

@@ -353,7 +353,7 @@ func TestMountPointIsNotData(t *testing.T) {
 
 func TestUploadOfAnotherMountIsNotData(t *testing.T) {
 	g := deployed(t)
-	require.NoError(t, os.Remove(g.state("mounts", "key"))) // The earlier revision had mounted each file by itself.
+	require.NoError(t, os.Remove(g.state("mounts", siteKey))) // The earlier revision had mounted each file by itself.
 	g.deploy(application("app:1", succeeds, "second"), project.Succeeded)
 	assert.Equal(t, "second", text(g.site("index")))
 }

@@ -25,6 +25,7 @@ type engine interface {
 	Update(ctx context.Context, id string, u docker.Update) error
 	Remove(ctx context.Context, id string) error
 	Volumes(ctx context.Context) ([]docker.Volume, error)
+	CreateVolume(ctx context.Context, name string, labels map[string]string) (docker.Volume, error)
 	RemoveVolume(ctx context.Context, name string) error
 	Networks(ctx context.Context, project string) ([]docker.Network, error)
 	RemoveNetwork(ctx context.Context, name string) error

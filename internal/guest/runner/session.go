@@ -25,6 +25,9 @@ type session struct {
 	// unlock is set while the session holds buildLock. mirror is the context that it has compared last.
 	unlock func()
 	mirror *mirror
+	// transfers has the surveyed targets by their keys. owner identifies the session once it has begun a transfer.
+	transfers map[string]*transfer
+	owner     string
 }
 
 // incoming is a request with the bytes that follow its line.
@@ -44,6 +47,36 @@ func readRequest(in *bufio.Reader) (q incoming, _ error) {
 	q.data = make([]byte, q.Size)
 	_, err = io.ReadFull(in, q.data)
 	return q, err
+}
+
+// dataReader reads the bytes of Data requests until an empty one.
+type dataReader struct {
+	requests <-chan incoming
+	canceled <-chan struct{}
+	rest     []byte
+	ended    bool
+}
+
+// data returns the bytes that follow the present request.
+func (s *session) data(ctx context.Context) io.Reader {
+	return &dataReader{requests: s.requests, canceled: ctx.Done()}
+}
+
+func (r *dataReader) Read(p []byte) (int, error) {
+	if len(r.rest) == 0 && !r.ended {
+		select {
+		case q := <-r.requests:
+			r.rest, r.ended = q.data, len(q.data) == 0
+		case <-r.canceled:
+			return 0, context.Canceled
+		}
+	}
+	if r.ended {
+		return 0, io.EOF
+	}
+	n := copy(p, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
 }
 
 // answerLog sends a log as answers to a request.
@@ -126,6 +159,8 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 		return s.unbuilt(ctx, q)
 	case project.Compare, project.List, project.Upload:
 		result.Indexes, err = s.synchronize(ctx, q)
+	case project.Survey, project.Begin, project.Offer, project.Send, project.Seal:
+		return s.handleTransfer(ctx, q)
 	case project.BuildImages:
 		defer s.endBuild()
 		err = s.spareHost(ctx, q.HostFree, func(ctx context.Context) error { return s.build(ctx, q, log) })
@@ -168,8 +203,8 @@ func (s *session) stageGuarded(ctx context.Context, q *project.Request, log io.W
 }
 
 func (s *session) expect(ctx context.Context, q *project.Request) (result project.Result, _ error) {
-	if s.fenced() {
-		return result, errFenced
+	if err := s.checkOwner(); err != nil {
+		return result, err
 	}
 	if err := s.takeOver(ctx); err != nil {
 		return result, err

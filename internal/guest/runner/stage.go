@@ -43,6 +43,9 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 		return nil, err
 	}
 	defer discard()
+	if err := r.requireData(ctx, v, true); err != nil {
+		return nil, err
+	}
 	pinned := maps.Clone(v.pins)
 	if err := r.pinBuilt(ctx, v); err != nil {
 		return nil, err
@@ -227,6 +230,9 @@ func (r *Runner) plan(ctx context.Context, v *revision, kind project.Kind) (*pro
 		if err != nil {
 			return nil, err
 		}
+		if r.bringsFiles(old, u) {
+			state = uploadOutdated
+		}
 		f.uploads[u.key] = state
 	}
 	for _, place := range abandoned(old, v) {
@@ -236,7 +242,7 @@ func (r *Runner) plan(ctx context.Context, v *revision, kind project.Kind) (*pro
 	if err != nil {
 		return nil, err
 	}
-	plan.Warnings = append(plan.Warnings, r.registryWarnings(v)...)
+	plan.Warnings = slices.Concat(plan.Warnings, r.otherFiles(v, kind), r.registryWarnings(v))
 	plan.Details = slices.Concat(r.deletedFiles(old, v, f), r.movedBases(old, v))
 	return plan, nil
 }

@@ -45,6 +45,11 @@ func (r *Runner) switchTo(ctx context.Context, a *attempt, log io.Writer) (warni
 	if warnings, err = r.updateUploads(ctx, old, v); err != nil {
 		return nil, err
 	}
+	unapplied, err := r.applyTransfers(ctx, old, v)
+	if err != nil {
+		return nil, err
+	}
+	warnings = append(warnings, unapplied...)
 	if err := r.writeLock(ctx, v); err != nil {
 		return nil, err
 	}
@@ -88,6 +93,9 @@ func (r *Runner) recreate(ctx context.Context, v *revision, stuck map[string]str
 
 func (r *Runner) createDirectories(v *revision) error {
 	for _, dir := range v.lines("directories") {
+		if dir == project.TransferGuard {
+			continue
+		}
 		if err := os.MkdirAll(r.path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode
 			return err
 		}

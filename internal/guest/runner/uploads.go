@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
 // uploadRecord describes the last copy of an upload. Its file also has the time, which makes each copy distinct.
@@ -54,6 +55,8 @@ func (f files) inspectUpload(old, v *revision, u upload) (uploadState, error) {
 		return uploadOutdated, nil
 	case record.digest == u.digest:
 		return uploadCurrent, nil
+	case exists(f.transferRecordFile(u.key)): // Only a transfer changes a large mount. otherFiles says so.
+		return uploadCurrent, nil
 	}
 	// The files are no data if there are none, or if they come from an upload, even from that of another mount.
 	harmless := []string{project.Digest(nil), record.fingerprint}
@@ -66,12 +69,21 @@ func (f files) inspectUpload(old, v *revision, u upload) (uploadState, error) {
 			harmless = append(harmless, sum)
 		}
 	}
+	if matches, err := f.hasFingerprint(old, v, u, harmless); err != nil || !matches {
+		return uploadIsData, err
+	}
+	return uploadOutdated, nil
+}
+
+// hasFingerprint reports whether the guest's copy of an upload has one of some fingerprints, with or without its mount points.
+func (f files) hasFingerprint(old, v *revision, u upload, wanted []string) (bool, error) {
 	for _, ignore := range []func(entry) bool{nil, old.isMountPoint} {
-		if now, err := fingerprint(f.path(project.Root), v, u, ignore); err != nil || slices.Contains(harmless, now) {
-			return uploadOutdated, err
+		now, err := fingerprint(f.path(project.Root), v, u, ignore)
+		if err != nil || slices.Contains(wanted, now) {
+			return err == nil, err
 		}
 	}
-	return uploadIsData, nil
+	return false, nil
 }
 
 // isMountPoint reports whether a file is empty and was not uploaded. Docker creates such a file to mount another on it.
@@ -85,7 +97,7 @@ func (v *revision) dataWarning(u upload) string {
 	remedy := "remove that path in the guest"
 	var inner []string
 	for _, other := range v.uploads {
-		if other != u && project.Within(other.path, u.path) {
+		if other.path != u.path && project.Within(other.path, u.path) {
 			inner = append(inner, path.Join(project.Root, other.path))
 		}
 	}
@@ -99,7 +111,7 @@ func (v *revision) dataWarning(u upload) string {
 // deletedFiles counts the files that each outdated upload loses, because a checkout can lack files that Git ignores.
 func (f files) deletedFiles(old, v *revision, known facts) (details []string) {
 	for _, u := range v.uploads {
-		if known.uploads[u.key] != uploadOutdated {
+		if known.uploads[u.key] != uploadOutdated || u.version > 0 {
 			continue
 		}
 		present, _ := entries(f.path(project.Root), v, u) // inspectUpload has read them.
@@ -139,7 +151,7 @@ func entries(base string, v *revision, u upload) (list []entry, _ error) {
 	return list, err
 }
 
-// maxFingerprinted is more than any upload has.
+// maxFingerprinted is more than any upload in a Secret has. A large mount has an index instead.
 const maxFingerprinted = 64 << 20
 
 // fingerprint ignores directories, modes and owners, which containers often change. Records of earlier releases
@@ -179,8 +191,8 @@ func fingerprint(base string, v *revision, u upload, ignore func(entry) bool) (s
 func (r *Runner) updateUploads(ctx context.Context, old, v *revision) (warnings []string, _ error) {
 	for _, u := range v.uploads {
 		dir := path.Join(project.Root, u.path)
-		if u.digest == noUpload && !exists(r.path(dir)) {
-			if err := os.MkdirAll(r.path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode
+		if u.digest == noUpload && u.version == 0 && !exists(r.path(dir)) {
+			if err := r.createMount(v, u); err != nil {
 				return nil, err
 			}
 		}
@@ -205,6 +217,30 @@ func (r *Runner) updateUploads(ctx context.Context, old, v *revision) (warnings 
 			"Remove it if you do not need them.", project.Root, asideDir))
 	}
 	return warnings, nil
+}
+
+// createMount creates the empty directory of a mount without an upload. A skipped one gets its mode and its owner.
+func (r *Runner) createMount(v *revision, u upload) error {
+	if err := r.forgetTransfer(u); err != nil {
+		return err
+	}
+	top := project.Placeholder{Mode: fs.ModeDir | 0o755} // Docker would create it with this mode.
+	if i := slices.IndexFunc(v.transfers.Placeholders, func(p project.Placeholder) bool { return p.Path == u.path }); i >= 0 {
+		top = v.transfers.Placeholders[i]
+	}
+	d := &destination{dir: r.path(project.Root, u.path)}
+	if err := os.MkdirAll(d.dir, 0o755); err != nil { //nolint:gosec // as above
+		return err
+	}
+	return d.setAttributes(&copiedFile{File: filetree.File{Mode: top.Mode, UID: top.UID, GID: top.GID, ModTime: r.now().UnixNano()}, Action: adjustFile})
+}
+
+// forgetTransfer lets a large mount that the user has removed become a small one.
+func (f files) forgetTransfer(u upload) error {
+	if !exists(f.transferRecordFile(u.key)) {
+		return nil
+	}
+	return errors.Join(f.discardSpool(u.key), f.remove(f.transferIndexFile(u.key)), f.remove(f.transferRecordFile(u.key)))
 }
 
 func (r *Runner) stopWriters(ctx context.Context, old, v *revision, dir string) error {
@@ -244,6 +280,9 @@ func (r *Runner) replaceUpload(old, v *revision, u upload) error {
 		if err := copyEntry(root, incomingDir+"/"+e.path, v.file("files/"+e.path), e); err != nil {
 			return err
 		}
+	}
+	if err := r.forgetTransfer(u); err != nil {
+		return err
 	}
 	aside, compared := asideDir+"/"+rand.Text(), r.uploadRecord(u).fingerprint != incomplete
 	if err := r.write(r.state("mounts", u.key), fmt.Appendln(nil, u.digest, incomplete)); err != nil {

@@ -313,7 +313,7 @@ func TestServiceWaitsForTheDatabaseOfAFinishedMigration(t *testing.T) {
 	p.publish("app:1", "migrate", fails)
 	p.night(rollout.RolledBack)
 	require.True(t, p.container("web").State.StartedAt.After(p.container("db").State.StartedAt))
-	args, _, err := p.ComposeCommand([]string{"start", "web"}, io.Discard)
+	args, _, err := p.ComposeCommand(t.Context(), []string{"start", "web"}, io.Discard)
 	require.NoError(t, err)
 	require.Contains(t, text(args[7]), `"web":{"depends_on":{"db":{"condition":"service_healthy"`)
 }

@@ -42,6 +42,7 @@ const (
 	NotApplied    Cause = "NotApplied"
 	Starting      Cause = "Starting"
 	FilesMissing  Cause = "FilesMissing"
+	DataMissing   Cause = "DataMissing"
 	Unknown       Cause = "Unknown"
 )
 
@@ -71,6 +72,7 @@ var sentences = map[Cause]string{
 	NotApplied:           "the guest cannot get the images or create the containers of the deployed project",
 	Starting:             "the project is being started or updated",
 	FilesMissing:         "a mount or the project's state in /srv/compose is missing",
+	DataMissing:          "no service starts until a deploy has finished sending the project's data; if it was interrupted, repeat it",
 	Unknown:              "the state of the project is unknown",
 }
 

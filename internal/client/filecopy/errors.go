@@ -1,0 +1,41 @@
+package filecopy
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+func changedError(name string) error {
+	return fmt.Errorf("%s has changed during the copy: stop the old service first, and run the command again", printable.Line(name))
+}
+
+// readError explains why a file cannot be read that a directory has listed.
+func (s *Source) readError(err error) error {
+	failure, ok := errors.AsType[*fs.PathError](err)
+	switch {
+	case !ok:
+		return err
+	case errors.Is(err, fs.ErrNotExist):
+		return changedError(failure.Path)
+	}
+	return s.unreadable(err)
+}
+
+func (s *Source) unreadable(err error) error {
+	remedy := "run the command as a user who can read it, or start without its contents with --skip-mount " + printable.ShellQuote(s.name())
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		remedy = "check the path"
+	case s.Target.Volume != "":
+		remedy = fmt.Sprintf("let root read it, as in: sudo tar -C DIRECTORY -cf - . | kubectl infra deploy --import %s=-", s.Target.VolumeKey)
+	}
+	return fmt.Errorf("%s cannot be read: %s; %s", s.name(), printable.Line(err.Error()), remedy)
+}
+
+func (s *Source) invalidArchive(err error) error {
+	return fmt.Errorf("%s cannot be imported into %s: %w; specify a directory, or create the archive with `tar -C DIRECTORY -cf FILE .`",
+		s.name(), s.Target.Describe(), err)
+}

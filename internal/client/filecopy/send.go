@@ -1,0 +1,167 @@
+package filecopy
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"os"
+
+	"github.com/klauspost/compress/zstd"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filetree"
+)
+
+// Send sends the changes for a revision. The guest accepts none of them until all sources have stayed unchanged to the end, because
+// a database and its files belong together.
+func (c *Copy) Send(ctx context.Context, ask Ask, revision project.SecretID) error {
+	for _, s := range c.Sources {
+		if s.planned {
+			continue
+		}
+		if _, err := c.plan(ctx, ask, s); err != nil { // The revision was written before the guest existed.
+			return err
+		}
+	}
+	for _, step := range []func(*Source) error{
+		func(s *Source) error { return c.send(ctx, ask, s) },
+		(*Source).verify,
+		func(s *Source) error { return s.seal(ctx, ask, revision) },
+	} {
+		for _, s := range c.Sources {
+			if !s.changed {
+				continue
+			}
+			if err := step(s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Copy) send(ctx context.Context, ask Ask, s *Source) error {
+	result, err := ask(ctx, project.Request{Operation: project.Begin, Target: s.Target, Restart: s.kind != tree}, nil)
+	if err != nil {
+		return err
+	}
+	if result.Holding.State == project.TargetData {
+		s.changed = false
+		return c.leaveData(s, result.Holding)
+	}
+	c.Filled = c.Filled || result.Holding.State == project.TargetLacking
+	missing := func(int) bool { return true }
+	if s.kind == tree {
+		difference, err := c.compare(ctx, ask, s)
+		if err != nil {
+			return err
+		}
+		missing = difference.Missing.Has
+	}
+	if err := s.checkReadable(missing); err != nil {
+		return err
+	}
+	q := project.Request{Operation: project.Send, Target: s.Target}
+	for f := range s.contents(missing) {
+		q.Room += f.DiskSize()
+	}
+	meter := c.newMeter("Uploading "+s.Target.Describe(), s, missing)
+	_, err = ask(ctx, q, compressed(func(w io.Writer) error { return s.writeContents(ctx, w, missing, meter) }))
+	if err == nil && s.kind == archiveStream {
+		c.warnOfContents(s)
+	}
+	return err
+}
+
+func (s *Source) seal(ctx context.Context, ask Ask, revision project.SecretID) error {
+	q := project.Request{Operation: project.Seal, Target: s.Target, SecretID: revision, Source: s.identity(), Delete: s.deletes}
+	_, err := ask(ctx, q, compressed(s.writeList))
+	return err
+}
+
+// contents yields the selected files that have content.
+func (s *Source) contents(selected func(position int) bool) iter.Seq[*filetree.File] {
+	return func(yield func(*filetree.File) bool) {
+		for i := range s.files {
+			if s.files[i].HasContent() && selected(i) && !yield(&s.files[i]) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Source) writeList(w io.Writer) error { return filetree.Encode(w, s.files) }
+
+func (s *Source) writeContents(ctx context.Context, w io.Writer, missing func(position int) bool, meter *meter) error {
+	out := tar.NewWriter(w)
+	counted := io.MultiWriter(out, meter)
+	write := func(f *filetree.File, content io.Reader) error {
+		if err := out.WriteHeader(&tar.Header{Name: project.ContentName(f.Path), Size: f.Size}); err != nil {
+			return err
+		}
+		size, err := filetree.Copy(ctx, counted, io.LimitReader(content, f.Size))
+		if err == nil && size < f.Size {
+			return changedError(s.local(f))
+		}
+		return err
+	}
+	if s.kind != tree {
+		if err := s.readArchive(write); err != nil {
+			return err
+		}
+		return out.Close()
+	}
+	for f := range s.contents(missing) {
+		file, err := os.Open(s.local(f))
+		if err != nil {
+			return s.readError(err)
+		}
+		if err := errors.Join(write(f, file), file.Close()); err != nil {
+			return err
+		}
+	}
+	return out.Close()
+}
+
+// compressed returns a function that compresses what another one writes.
+func compressed(write func(io.Writer) error) func(io.Writer) error {
+	return func(w io.Writer) error {
+		// SSH already protects the bytes, so the stream needs no checksum.
+		compressor, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+			zstd.WithWindowSize(1<<20), zstd.WithEncoderCRC(false))
+		if err != nil {
+			return err
+		}
+		if err := write(compressor); err != nil {
+			return err
+		}
+		return compressor.Close()
+	}
+}
+
+// meter reports the progress of a step.
+type meter struct {
+	user        User
+	step        string
+	done, total int64
+}
+
+func (c *Copy) newMeter(step string, s *Source, selected func(position int) bool) *meter {
+	m := &meter{user: c.User, step: step}
+	for f := range s.contents(selected) {
+		m.total += f.Size
+	}
+	return m
+}
+
+func (m *meter) add(size int64) {
+	m.done += size
+	m.user.Report(m.step, m.done, m.total)
+}
+
+func (m *meter) Write(p []byte) (int, error) {
+	m.add(int64(len(p)))
+	return len(p), nil
+}

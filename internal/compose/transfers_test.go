@@ -1,0 +1,84 @@
+package compose
+
+import (
+	"crypto/rand"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	guestproject "socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+func TestMountsThatDoNotFitBecomeTargets(t *testing.T) {
+	random := make([]byte, 1<<20)
+	_, _ = rand.Read(random) // It never fails.
+	for _, content := range []string{string(random), strings.Repeat("x", maxUploadBytes+1)} {
+		project := oneService(`volumes: ["./data:/data", "./data/conf:/conf"]`)
+		project["data/db"], project["data/conf"] = content, "small"
+		_, b, packed := pack(t, project, Options{}, Settings{})
+		assert.Equal(t, []guestproject.Target{{Path: "project/data", Nested: []string{"conf"}, MinSize: int64(len(content)), Version: 1}}, b.Transfers.Targets)
+		assert.Equal(t, "small", packed["files/project/data/conf"])
+		assert.Contains(t, packed["directories"], guestproject.TransferGuard)
+
+		read, _, err := FromSecret(b.Secret(guestproject.Credentials{}))
+		require.NoError(t, err)
+		_, err = Open(b.archive[:len(b.archive)-1])
+		require.Error(t, err)
+		delete(project, "data/db")
+		p, checkout, _ := pack(t, project, Options{}, read.Settings)
+		assert.Equal(t, b.Revision(), checkout.Revision())
+
+		require.NoError(t, p.Skip(&read.Settings, []string{"data/"}))
+		skipped, err := p.Bundle(read.Settings)
+		require.NoError(t, err)
+		assert.Empty(t, skipped.Transfers.Targets)
+	}
+}
+
+func TestSkippedMountsApplyToAnyCheckout(t *testing.T) {
+	project := oneService(`volumes: ["./data:/data", "./db/data:/db", "../dump.sql:/dump.sql"]`)
+	project["data/a"], project["db/data/b"], project["../dump.sql"] = "a", "b", "c"
+	p, err := load(t, project, Options{})
+	require.NoError(t, err)
+	var s Settings
+	require.NoError(t, p.Skip(&s, []string{filepath.Join(p.model.WorkingDir, "data"), "../dump.sql"}))
+	assert.Equal(t, []string{"./data", "../dump.sql"}, s.Skipped)
+	assert.True(t, s.Transfers.Placeholders[0].Mode.IsDir())
+	assert.True(t, s.Transfers.Placeholders[1].Mode.IsRegular())
+
+	for _, released := range []string{"db/data/", "/home/other/app/db/data", `.\db\data`, `C:\app\db\data`} {
+		_, _, packed := pack(t, project, Options{}, Settings{Skipped: []string{released}})
+		assert.NotContains(t, packed, "files/project/db/data/b", released)
+		assert.Contains(t, packed, "files/project/data/a", released)
+	}
+}
+
+func TestTheFinderChangesNoRevision(t *testing.T) {
+	project := oneService(`volumes: ["./site:/site"]`)
+	project["site/index"] = "page"
+	_, clean, _ := pack(t, project, Options{}, Settings{})
+	project["site/.DS_Store"] = "view"
+	_, viewed, _ := pack(t, project, Options{}, Settings{})
+	assert.Equal(t, clean.Revision(), viewed.Revision())
+}
+
+func TestImportNamesAPlainVolume(t *testing.T) {
+	p, err := load(t, files{"compose.yaml": `{services: {web: {image: a, volumes: ["db:/a", "old:/b", "nfs:/c"]}},
+ volumes: {db: {}, unused: {}, old: {name: shop_old}, nfs: {driver_opts: {type: nfs}}}}`}, Options{})
+	require.NoError(t, err)
+	var s Settings
+	for _, name := range []string{"db", "shop_old", "old"} {
+		_, err := p.Import(&s, name)
+		require.NoError(t, err)
+	}
+	b, err := p.Bundle(s)
+	require.NoError(t, err)
+	assert.Equal(t, []guestproject.Target{{Volume: "compose_db", VolumeKey: "db", Version: 1}, {Volume: "shop_old", VolumeKey: "old", Version: 1}}, b.Transfers.Targets)
+	_, err = p.Import(&s, "unused")
+	require.ErrorContains(t, err, "(db, nfs, old)")
+	_, err = p.Import(&s, "nfs")
+	require.ErrorContains(t, err, "its own driver or options")
+}

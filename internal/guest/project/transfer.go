@@ -1,0 +1,157 @@
+package project
+
+import (
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A transfer brings files that the Secret does not carry. The guest keeps them apart until it switches to their revision.
+// Each operation names a Target. Offer, Send and Seal are followed by Data, which is compressed with Zstandard.
+const (
+	// Survey returns the Holding. It changes nothing.
+	Survey Operation = "Survey"
+	// Begin is like Survey, but ends the transfers of other sessions. With Restart, it discards what they have sent.
+	Begin Operation = "Begin"
+	// Offer returns the Difference from a list of filetree.File. It follows Survey or Begin.
+	Offer Operation = "Offer"
+	// Send stores contents, which need Room bytes. They are a tar archive whose entries have the names of ContentName.
+	Send Operation = "Send"
+	// Seal is like Offer, but fails if any content is missing. The switch to SecretID then puts the files in place.
+	Seal Operation = "Seal"
+)
+
+// TransfersFile is the file of a project's archive that contains Transfers. It is absent if they are empty.
+const TransfersFile = "transfers.json"
+
+// TransferGuard is among the directories of a revision that has targets. An earlier runner fails to create it, and so starts no
+// service without its data.
+const TransferGuard = "/proc/this project requires a newer infra-controller"
+
+// MaxOwner is the highest user or group that every guest can represent.
+const MaxOwner = 65535
+
+// Transfers describes the data of a revision that its archive lacks.
+type Transfers struct {
+	// Targets must have their files before any service starts.
+	Targets []Target `json:"targets,omitempty"`
+	// Placeholders describes the mounts that the user has skipped.
+	Placeholders []Placeholder `json:"placeholders,omitempty"`
+}
+
+// Placeholder is the top of a skipped mount.
+type Placeholder struct {
+	// Path is below Root.
+	Path string      `json:"path"`
+	Mode fs.FileMode `json:"mode"`
+	UID  int         `json:"uid"`
+	GID  int         `json:"gid"`
+}
+
+// Target is a large mount or an imported volume.
+type Target struct {
+	// Path is that of a mount below Root. Nested has the other mounts in it, relative to it.
+	Path   string   `json:"path,omitempty"`
+	Nested []string `json:"nested,omitempty"`
+	// MinSize is how many bytes the mount had at least when it became a target.
+	MinSize int64 `json:"minSize,omitempty"`
+	// Volume is the name of a volume in Docker, and VolumeKey is its name in the Compose file.
+	Volume    string `json:"volume,omitempty"`
+	VolumeKey string `json:"volumeKey,omitempty"`
+	// Version begins at 1, and increases when a deploy finds changes, so that those give a new revision.
+	Version int `json:"version"`
+}
+
+// Key identifies a target in the guest's state.
+func (t *Target) Key() string {
+	if t.Volume != "" {
+		return Digest([]byte("volume " + t.Volume))[:16]
+	}
+	return Digest([]byte(t.Path))[:16]
+}
+
+// IsNested reports whether a path in the target belongs to another mount.
+func (t *Target) IsNested(name string) bool {
+	return slices.ContainsFunc(t.Nested, func(nested string) bool { return Within(name, nested) })
+}
+
+// Omits reports whether a deploy leaves out a path in the target. The Finder of macOS changes .DS_Store whenever it shows a directory.
+func (t *Target) Omits(name string) bool { return t.IsNested(name) || path.Base(name) == ".DS_Store" }
+
+// Describe names the target in a message.
+func (t *Target) Describe() string {
+	if t.Volume != "" {
+		return "the volume " + t.VolumeKey
+	}
+	return MountName(t.Path)
+}
+
+// MountName returns how a Compose file on any computer names a path below Root.
+func MountName(below string) string {
+	first, rest, _ := strings.Cut(below, "/")
+	prefix := first + "/"
+	levels, err := strconv.ParseUint(strings.TrimPrefix(first, "parent-"), 10, 8)
+	switch {
+	case first == "project":
+		prefix = "./"
+	case first == "home":
+		prefix = "~/"
+	case err == nil:
+		prefix = strings.Repeat("../", int(levels))
+	}
+	return prefix + rest
+}
+
+// ContentName returns the name under which the content of a path is sent.
+func ContentName(name string) string { return Digest([]byte(name))[:32] }
+
+// TargetState says whether a transfer may change a target.
+type TargetState string
+
+// These are the states.
+const (
+	// TargetLacking has no files, or only a part of a transfer.
+	TargetLacking TargetState = "Lacking"
+	// TargetCopy is a mount that has exactly the files that deploys have sent.
+	TargetCopy TargetState = "Copy"
+	// TargetData is a mount that has changed in the guest, or a volume with files.
+	TargetData TargetState = "Data"
+)
+
+// Holding describes what the guest has in a target.
+type Holding struct {
+	State TargetState `json:"state"`
+	// Version and Source are those of the last finished transfer, if there was one.
+	Version int    `json:"version,omitempty"`
+	Source  string `json:"source,omitempty"`
+	// Unfinished is true if the target has a part of a later one.
+	Unfinished bool `json:"unfinished,omitempty"`
+}
+
+// Difference compares a list of files with a target.
+type Difference struct {
+	// Missing has the files whose content the guest needs. If the list had their digests, it might not need those in Unsure.
+	Missing Selection `json:"missing,omitempty"`
+	Unsure  Selection `json:"unsure,omitempty"`
+	// Changed counts the listed entries that differ.
+	Changed int `json:"changed,omitempty"`
+	// Unlisted counts the files that only the guest has, and Example is one of them.
+	Unlisted int    `json:"unlisted,omitempty"`
+	Example  string `json:"example,omitempty"`
+}
+
+// Selection has one bit for each position in a list.
+type Selection []byte
+
+// Add selects a position.
+func (s *Selection) Add(i int) {
+	for len(*s) <= i/8 {
+		*s = append(*s, 0)
+	}
+	(*s)[i/8] |= 1 << (i % 8)
+}
+
+// Has reports whether a position is selected.
+func (s *Selection) Has(i int) bool { return i/8 < len(*s) && (*s)[i/8]&(1<<(i%8)) != 0 }

@@ -1,0 +1,184 @@
+package runner
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/client/filecopy"
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+)
+
+func TestImportHappensOnce(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, true)
+	source := l.source
+	l.source = ""
+	l.failToDeploy("deploy with --import db=SOURCE")
+	l.source = source
+	l.mustDeploy(rollout.Updated)
+	require.Equal(t, contentsOf(t, source), contentsOf(t, l.volume("")))
+
+	l.put(l.volume("wal"), "written")
+	require.Contains(t, l.mustDeploy(rollout.Unchanged), "has finished earlier")
+	l.source = l.own("")
+	l.failToDeploy("the volume db already has other data")
+	l.source = ""
+	l.mustDeploy(rollout.Unchanged)
+	require.Equal(t, "written", text(l.volume("wal")))
+
+	require.NoError(t, os.RemoveAll(l.volume("")))
+	l.source = source
+	l.mustDeploy(rollout.Updated)
+	require.Equal(t, "log", text(l.volume("wal")))
+}
+
+func TestImportRefusesAVolumeThatIsFilledMeanwhile(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, true)
+	l.deploy(spec{file: gallery}, project.Succeeded)
+	l.onStop = func(*fakeContainer) { l.put(l.volume("wal"), "written") }
+	l.failToDeploy("it has changed in the guest during the deploy")
+	l.failToDeploy("already has other data")
+	require.Equal(t, "written", text(l.volume("wal")))
+	l.pass(30)
+	l.requireGreen()
+}
+
+func TestInterruptedArchiveStartsOver(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, true)
+	dir := l.source
+	archive, err := exec.Command("tar", "--format=posix", "-C", dir, "-czf", "-", ".").Output()
+	require.NoError(t, err)
+	l.source, l.input = filecopy.StandardInput, bytes.NewReader(archive[:len(archive)-4])
+	l.failToDeploy("the archive is incomplete")
+	l.deliver(spec{file: gallery}.secret()) // A released plugin knows no imports.
+	l.requireHeld()
+
+	l.source = dir + ".tar.gz"
+	l.put(l.source, string(archive))
+	l.mustDeploy(rollout.Updated)
+	require.Equal(t, contentsOf(t, dir), contentsOf(t, l.volume("")))
+}
+
+func TestArchiveWithOneDirectoryIsNamed(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, true)
+	archive, err := exec.Command("tar", "-C", l.dir, "-cf", "-", "db").Output()
+	require.NoError(t, err)
+	l.source, l.input = filecopy.StandardInput, bytes.NewReader(archive)
+	require.Contains(t, l.mustDeploy(rollout.Updated), `are in the directory "db"`)
+}
+
+func TestInterruptedCopySendsNoCompleteFileAgain(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, false)
+	l.cutAfter = 3*photoSize - 1000
+	l.failToDeploy("EOF")
+	l.requireHeld()
+
+	complete := l.dir
+	l.dir, l.cutAfter = memoryDir(t), 0
+	l.put(l.own(".gitkeep"), "")
+	l.failToDeploy("deploy from the directory that has them")
+
+	l.dir = complete
+	overwrite(t, l.spool(siteKey, contentsDir, project.ContentName("a"))) // The power cut has damaged it.
+	l.mustDeploy(rollout.Updated)
+	require.InDelta(t, 2*photoSize, l.sent, 2000)
+	l.requireCopy()
+}
+
+func TestSourceMustNotChangeDuringTheCopy(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*laptop){
+		"sent file":    func(l *laptop) { time.Sleep(timestampTick); overwrite(l.t, l.own("a")) },
+		"new file":     func(l *laptop) { l.put(l.own("z"), "new") },
+		"shorter file": func(l *laptop) { l.put(l.source+"/wal", "") },
+		"deleted file": func(l *laptop) { require.NoError(l.t, os.RemoveAll(l.source+"/wal")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLaptop(t, true)
+			l.onReport = func(step string) {
+				if step == "Uploading the volume db" {
+					change(l)
+				}
+			}
+			l.failToDeploy("stop the old service first")
+			l.requireHeld()
+		})
+	}
+}
+
+func TestTransferNamesTheStorageThatItNeeds(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, false)
+	l.space = func() (free, total int64) { return 512<<20 + photoSize, 10 << 30 }
+	l.failToDeploy("deploy with a larger --storage, such as 12Gi")
+}
+
+func TestNewDeployOvertakesATransferThatHangs(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, false)
+	requests := make(chan incoming)
+	hanging, target := &session{Runner: l.Runner, requests: requests}, l.file.transfers.Targets[0]
+	_, err := hanging.handleTransfer(t.Context(), &project.Request{Operation: project.Begin, Target: target})
+	require.NoError(t, err)
+	ended := make(chan error)
+	go func() {
+		_, err := hanging.handleTransfer(t.Context(), &project.Request{Operation: project.Send, Target: target})
+		ended <- err
+	}()
+	requests <- incoming{data: []byte{0}}
+	l.mustDeploy(rollout.Updated)
+	require.ErrorIs(t, <-ended, errOvertaken)
+}
+
+// TestRulesHoldInRandomTransfers checks that a service sees only complete states of its data.
+func TestRulesHoldInRandomTransfers(t *testing.T) {
+	t.Parallel()
+	for seed := range min(*seeds, 100) {
+		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
+			l, random := newLaptop(t, true), rand.New(rand.NewPCG(uint64(seed), 0))
+			l.agrees = true
+			var complete []string
+			l.onRun = func(c *fakeContainer) {
+				if c.Service() == "web" {
+					require.Contains(t, complete, contentsOf(t, l.site("")))
+				} else {
+					require.Equal(t, contentsOf(t, l.source), contentsOf(t, l.volume("")))
+				}
+			}
+			outages := []func(){l.losePower, l.move, func() {}}
+			for round := range 8 {
+				require.NoError(t, os.RemoveAll(l.own(fmt.Sprint("round-", round-1))))
+				for _, name := range []string{"a", "2020/c", fmt.Sprint("round-", round, "/d")} {
+					l.put(l.own(name), fmt.Sprint(name, round))
+				}
+				complete = append(complete, contentsOf(t, l.own("")))
+				l.crashAfter = 1 + random.IntN(45)
+				l.before = func() { // The outage must precede the runner's retry.
+					if l.crashAfter <= 0 {
+						l.dieAfter = 1
+					}
+				}
+				_, _ = l.tryDeploy() // onRun has the rules.
+				outages[random.IntN(len(outages))]()
+				l.crashAfter, l.dieAfter, l.before = 0, 0, func() {}
+				l.pass(3)
+			}
+			_, err := l.tryDeploy()
+			require.NoError(t, err)
+			l.requireCopy()
+			l.requireGreen()
+		})
+	}
+}

@@ -1,0 +1,166 @@
+package runner
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/client/filecopy"
+	"socialweb.computer/infra-apiserver/internal/client/rollout"
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+)
+
+const (
+	photoSize = 200 << 10
+	// gallery mounts ./site and the volume db.
+	gallery = `{volumes: {db: {name: compose_db}}, services: {
+  web: {image: "app:1", restart: always, volumes: [{type: bind, source: /srv/compose/project/site, target: /site}]},
+  db: {image: "app:2", restart: always, volumes: [{type: volume, source: db, target: /db}]}}}`
+)
+
+// laptop has a checkout whose mount ./site is large. It connects the real transfer to a guestModel.
+type laptop struct {
+	*pluginModel
+	dir string
+	// source is that of --import, or empty.
+	source string
+	input  io.Reader
+	// agrees is the answer to a deletion. onReport runs at each progress message.
+	agrees   bool
+	onReport func(step string)
+	said     strings.Builder
+}
+
+// newLaptop returns a project whose guest has only its Secret.
+func newLaptop(t *testing.T, imports bool) *laptop {
+	l := &laptop{pluginModel: &pluginModel{guestModel: newGuest(t), before: func() {}}, dir: memoryDir(t), onReport: func(string) {}}
+	l.file = spec{file: gallery, transfers: project.Transfers{Targets: []project.Target{{Path: "project/site", Version: 1, MinSize: photoSize}}}}
+	for _, name := range []string{"a", "b", "2020/c"} {
+		l.put(l.own(name), photo())
+	}
+	if imports {
+		l.source = filepath.Join(l.dir, "db")
+		l.put(l.source+"/base/rows", "rows")
+		l.put(l.source+"/wal", "log")
+		l.file.transfers.Targets = append(l.file.transfers.Targets, project.Target{Volume: "compose_db", VolumeKey: "db", Version: 1})
+	}
+	l.deliver(l.file.secret())
+	return l
+}
+
+func movedIn(t *testing.T) *laptop {
+	l := newLaptop(t, false)
+	l.mustDeploy(rollout.Updated)
+	return l
+}
+
+func photo() string {
+	content := make([]byte, photoSize)
+	_, _ = rand.Read(content) // It never fails.
+	return string(content)
+}
+
+func (l *laptop) own(name string) string { return filepath.Join(l.dir, "site", name) }
+
+func (l *laptop) volume(name string) string { return l.path("/volumes/compose_db", name) }
+
+func (l *laptop) Warn(message string) { fmt.Fprintln(&l.said, "Warning:", message) }
+
+func (l *laptop) Report(step string, _, _ int64) {
+	fmt.Fprintln(&l.said, step)
+	l.onReport(step)
+}
+
+func (l *laptop) ConfirmDeletion(context.Context, string) (bool, error) { return l.agrees, nil }
+
+// tryDeploy does what `kubectl infra deploy` does.
+func (l *laptop) tryDeploy() (rollout.State, error) {
+	l.said.Reset()
+	l.sent, l.session = 0, &session{Runner: l.Runner}
+	next := l.file
+	next.transfers.Targets = slices.Clone(next.transfers.Targets)
+	l.copy = filecopy.Copy{Project: "test", User: l, Sources: []*filecopy.Source{{Target: next.transfers.Targets[0], Path: l.own("")}}}
+	if l.source != "" {
+		l.copy.Sources = append(l.copy.Sources, &filecopy.Source{Target: next.transfers.Targets[1], Path: l.source, Input: l.input})
+	}
+	defer func() {
+		l.copy.Close()
+		l.copy = filecopy.Copy{}
+	}()
+	if err := l.copy.Plan(l.t.Context(), l.askWithData); err != nil {
+		return rollout.Observing, err
+	}
+	for i, s := range l.copy.Sources {
+		next.transfers.Targets[i] = s.Target
+	}
+	state, err := l.roll(next.secret(), rollout.Options{Kind: project.Deploy})
+	if l.rollout.Deployed.ID() == next.secret().ID() {
+		l.file = next
+	}
+	return state, err
+}
+
+// mustDeploy returns the output.
+func (l *laptop) mustDeploy(want rollout.State) string {
+	l.t.Helper()
+	state, err := l.tryDeploy()
+	require.NoError(l.t, err, l.output.String())
+	require.Equal(l.t, want, state, l.said.String())
+	return l.said.String() + l.output.String()
+}
+
+func (l *laptop) failToDeploy(message string) {
+	l.t.Helper()
+	_, err := l.tryDeploy()
+	require.ErrorContains(l.t, err, message)
+}
+
+// copyTree gives a directory new inodes, as a restore or a checkout does.
+func (l *laptop) copyTree(dir, preserved string) {
+	output, err := exec.Command("sh", "-ec", `mv "$0" "$0.old"; cp -R --preserve="$1" "$0.old" "$0"; rm -r "$0.old"`, dir, preserved).CombinedOutput()
+	require.NoError(l.t, err, "%s", output)
+}
+
+// contentsOf describes the files and the links of a directory, without the code under test.
+func contentsOf(t *testing.T, dir string) string {
+	var all strings.Builder
+	require.NoError(t, filepath.Walk(dir, func(name string, info fs.FileInfo, err error) error {
+		if err != nil || info.IsDir() {
+			return err
+		}
+		content, _ := os.Readlink(name)
+		if info.Mode().IsRegular() {
+			content = project.Digest([]byte(text(name)))[:8]
+		}
+		stat := info.Sys().(*syscall.Stat_t)
+		fmt.Fprintln(&all, strings.TrimPrefix(name, dir), info.Mode(), stat.Uid, stat.Gid, stat.Nlink, info.ModTime().UnixNano(), content)
+		return nil
+	}))
+	return all.String()
+}
+
+func (l *laptop) requireCopy() {
+	l.t.Helper()
+	require.Equal(l.t, contentsOf(l.t, l.own("")), contentsOf(l.t, l.site("")))
+}
+
+func (l *laptop) requireHeld() {
+	l.t.Helper()
+	l.history = nil
+	l.losePower()
+	l.pass(20)
+	require.NotContains(l.t, fmt.Sprint(l.history), "start")
+	require.Equal(l.t, projectreport.Findings{{Cause: projectreport.DataMissing}}, l.report().Findings)
+}
