@@ -15,11 +15,13 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"socialweb.computer/infra-apiserver/internal/util/openssh"
 )
 
 const (
-	// loginTimeout leaves time for a passphrase. It equals the default LoginGraceTime of sshd.
-	loginTimeout = 2 * time.Minute
+	// connectTimeout limits the wait for the server's banner, unless a jump host can ask a question first.
+	connectTimeout = 20 * time.Second
 	// messageDelay is how long a login may take before the user sees what ssh has printed, such as a request to touch a key.
 	messageDelay = 3 * time.Second
 	// maxStartupOutput limits what the start files of the server's shell may print, in bytes.
@@ -30,7 +32,17 @@ const (
 
 // command returns ssh. It overrides only the settings that would break the stream, open a port, or let a dead connection hang.
 func (t *Tunnel) command(ctx context.Context) *exec.Cmd {
-	args := []string{"ssh", "-T", "-a", "-x", "-oClearAllForwardings=yes", "-oRemoteCommand=none", "-oConnectTimeout=20", "-oServerAliveInterval=15"}
+	args := []string{"ssh", "-T", "-a", "-x", "-oClearAllForwardings=yes", "-oRemoteCommand=none", "-oServerAliveInterval=15"}
+	settings := openssh.Resolve(ctx, t.Server.arguments()...)
+	timeout := connectTimeout
+	if settings.UsesProxy() && !t.Batch {
+		timeout = openssh.LoginTimeout
+	}
+	args = append(args, fmt.Sprintf("-oConnectTimeout=%.0f", timeout.Seconds()))
+	if settings["forwardagent"] != "no" || settings["forwardx11"] != "no" {
+		// A master with -a and -x would deny both to the user's later sessions. An existing master is still used.
+		args = append(args, "-oControlMaster=no")
+	}
 	if t.Batch {
 		args = append(args, "-oBatchMode=yes")
 	}
@@ -71,7 +83,7 @@ func (t *Tunnel) login(ctx context.Context) (net.Conn, error) {
 		}
 		_ = cmd.Wait() // The exit code is in ProcessState.
 	}()
-	limited, cancel := context.WithTimeout(ctx, loginTimeout)
+	limited, cancel := context.WithTimeout(ctx, openssh.LoginTimeout)
 	defer cancel()
 	for {
 		select {
@@ -87,7 +99,7 @@ func (t *Tunnel) login(ctx context.Context) (net.Conn, error) {
 			if conn.end(); cmd.Process.Signal(syscall.SIGTERM) != nil { // After SIGTERM, ssh restores the terminal.
 				_ = cmd.Process.Kill()
 			}
-			message := fmt.Sprintf("the login has not finished within %s; %s\n%s", loginTimeout, t.checkAdvice(), messages.take())
+			message := fmt.Sprintf("the login has not finished within %s; %s\n%s", openssh.LoginTimeout, t.checkAdvice(), messages.take())
 			return nil, cmp.Or[error](ctx.Err(), &Error{StepSSH, t.Server, strings.TrimSpace(message)})
 		}
 	}
