@@ -102,13 +102,13 @@ func (r *runProcess) exits(t *testing.T, code int) {
 }
 
 // firstLoginWith returns shell code that puts a wrapper for ssh on the PATH. The wrapper adds the
-// given options to the first ssh call only.
+// given options to the first login only.
 func firstLoginWith(t *testing.T, options string) string {
 	t.Helper()
 	program, err := exec.LookPath("ssh")
 	require.NoError(t, err)
 	dir := t.TempDir()
-	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.used\" 2>/dev/null && exec %s %s \"$@\"\nexec %[1]s \"$@\"\n", printable.ShellQuote(program), options)
+	script := fmt.Sprintf("#!/bin/sh\n[ \"$1\" != -G ] && mkdir \"$0.used\" 2>/dev/null && exec %s %s \"$@\"\nexec %[1]s \"$@\"\n", printable.ShellQuote(program), options)
 	syscall.ForkLock.RLock() // If another test forked while the script is open, running the script would fail with ETXTBSY.
 	defer syscall.ForkLock.RUnlock()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ssh"), []byte(script), 0o755))

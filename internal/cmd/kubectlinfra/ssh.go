@@ -54,9 +54,16 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 					f.warnOfProblems(cmd, s, l.guest)
 				}
 				l.useAgent = forwardAgent
+				login := l.options()
+				if len(forward)+len(remote)+len(dynamic) > 0 {
+					var err error
+					if login, err = l.forwardingOptions(cmd.Context()); err != nil {
+						return err
+					}
+				}
 				// ssh uses the first value that it gets for a setting. The user's options come
 				// first, so that they override the login's options.
-				args := slices.Concat(options, l.options(), []string{"--", l.Address}, command)
+				args := slices.Concat(options, login, []string{"--", l.Address}, command)
 				return s.raw().run(cmd.Context(), "ssh", args)
 			})
 		},

@@ -57,6 +57,7 @@ func newSSHConfig(f *factory, s Streams) *cobra.Command {
 			if err := d.install(path, source, overwrite); err != nil {
 				return err
 			}
+			d.warnOfRemoteForward(cmd.Context(), path, s.Err)
 			option := ""
 			if file != "" {
 				option = "-F " + printable.ShellQuote(path) + " "

@@ -13,10 +13,11 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/openssh"
 )
 
-// connectTimeoutSeconds limits how long OpenSSH waits for a guest to answer.
-const connectTimeoutSeconds = 15
+// connectTimeout limits how long OpenSSH waits for a guest to answer.
+const connectTimeout = 15 * time.Second
 
 // sshFailed is the exit code of ssh when the connection fails.
 const sshFailed = 255
@@ -37,6 +38,8 @@ type sshLogin struct {
 	created time.Time
 	// useAgent makes the user's SSH agent available, which agent forwarding requires.
 	useAgent bool
+	// proxied is true if the user's configuration reaches the guest through a jump host or another proxy.
+	proxied bool
 	// socket is nil if OpenSSH connects to the guest directly.
 	socket *guestSocket
 }
@@ -69,6 +72,9 @@ func newSSHLogin(ctx context.Context, c *client.Client, g client.GuestRef) (*ssh
 	if err != nil {
 		return nil, errors.Join(err, l.close())
 	}
+	if l.socket == nil {
+		l.proxied = openssh.Resolve(ctx, append(l.options(), "--", l.Address)...).UsesProxy()
+	}
 	return l, nil
 }
 
@@ -91,7 +97,9 @@ func (l *sshLogin) serverFailure() error {
 // such as ProxyJump, still apply. Connection sharing is disabled. Different guests can have the
 // same address, so a shared connection could lead to the wrong guest.
 func (l *sshLogin) options() []string {
-	settings := append(sshSettings(l.SSHAccess, loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
+	settings := append(sshSettings(l.SSHAccess, loginAlias, l.files, l.proxied), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
+	// The user's settings for all hosts must neither change a command or its output, nor give the guest a forward.
+	settings = append(settings, "RemoteCommand=none", "RequestTTY=auto", "PermitLocalCommand=no", "ClearAllForwardings=yes")
 	if !l.useAgent {
 		settings = append(settings, "IdentityAgent=none")
 	}
@@ -107,7 +115,11 @@ func (l *sshLogin) options() []string {
 
 // sshSettings returns the ssh_config settings for a login, each as KEYWORD=VALUE. Host keys are
 // listed under an alias because the address and port may later belong to another guest.
-func sshSettings(a *client.SSHAccess, alias string, files loginFiles) []string {
+func sshSettings(a *client.SSHAccess, alias string, files loginFiles, proxied bool) []string {
+	timeout := connectTimeout
+	if proxied { // The proxy may ask for a passphrase.
+		timeout = openssh.LoginTimeout
+	}
 	return []string{
 		"Port=" + strconv.Itoa(int(a.Port)), "User=" + a.User,
 		"IdentityFile=" + configPath(files.key), "CertificateFile=" + configPath(files.certificate),
@@ -119,7 +131,7 @@ func sshSettings(a *client.SSHAccess, alias string, files loginFiles) []string {
 		"ForwardAgent=no", "ForwardX11=no",
 		// ConnectTimeout also limits the wait for the SSH banner, so ssh does not hang if the guest
 		// is frozen.
-		"ConnectTimeout=" + strconv.Itoa(connectTimeoutSeconds), "ServerAliveInterval=15", "ServerAliveCountMax=4",
+		"ConnectTimeout=" + strconv.Itoa(int(timeout.Seconds())), "ServerAliveInterval=15", "ServerAliveCountMax=4",
 	}
 }
 

@@ -122,7 +122,7 @@ func (d sshDomain) writeGuest(host string, a *client.SSHAccess, extra ...string)
 	knownHosts := a.KnownHosts(host)
 	prefix := d.guestPath(knownHosts)
 	files := loginFiles{key: d.keyFile(), certificate: prefix + "-cert.pub", knownHosts: prefix + ".known_hosts"}
-	settings := slices.Concat([]string{"Match originalhost " + host, "Hostname=" + a.Address}, sshSettings(a, host, files), extra)
+	settings := slices.Concat([]string{"Match originalhost " + host, "Hostname=" + a.Address}, sshSettings(a, host, files, a.Dial != nil), extra)
 	if err := errors.Join(atomicfile.Write(files.certificate, []byte(a.Certificate), 0o600), atomicfile.Write(files.knownHosts, knownHosts, 0o600)); err != nil {
 		return err
 	}

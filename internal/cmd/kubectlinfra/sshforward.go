@@ -1,0 +1,74 @@
+package kubectlinfra
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/util/openssh"
+)
+
+// connectionKeywords are the settings that say how to reach a host, and how forwards behave.
+var connectionKeywords = []string{
+	"hostname", "addressfamily", "bindaddress", "bindinterface", "proxycommand", "proxyusefdpass", "compression", "ipqos",
+	"exitonforwardfailure", "gatewayports", "permitremoteopen", "streamlocalbindmask", "streamlocalbindunlink",
+}
+
+// forwardingOptions is like options, but lets the forwards on the command line work. OpenSSH can only clear all forwards
+// together. If the user's configuration has some, ssh therefore does not read it, and gets its other settings as options.
+func (l *sshLogin) forwardingOptions(ctx context.Context) ([]string, error) {
+	options := append([]string{"-o", "ClearAllForwardings=no", "-o", "Tunnel=no"}, l.options()...)
+	settings := openssh.Resolve(ctx, slices.Concat(options, []string{"--", l.Address})...)
+	if settings == nil {
+		return nil, fmt.Errorf("the settings of OpenSSH cannot be read: check the result of: ssh -G %s", l.Address)
+	}
+	if settings["remoteforward"] == "" && settings["localforward"] == "" && settings["dynamicforward"] == "" {
+		return options, nil
+	}
+	if jumps := settings["proxyjump"]; jumps != "" {
+		settings["proxycommand"] = jumpCommand(jumps)
+	}
+	for _, keyword := range connectionKeywords {
+		if value := settings[keyword]; value != "" {
+			options = append(options, "-o", keyword+"="+value)
+		}
+	}
+	if agent := settings["identityagent"]; agent != "" {
+		options = append(options, "-o", "IdentityAgent="+configPath(agent))
+	}
+	return append(options, "-F", "none"), nil
+}
+
+// jumpCommand returns the ProxyCommand for a value of ProxyJump. ProxyJump itself would pass -F on, so that the jump
+// hosts would lose their configuration too. Double quotes work both in a shell and on Windows.
+func jumpCommand(jumps string) string {
+	command := `ssh -W "[%h]:%p"`
+	i := strings.LastIndexByte(jumps, ',')
+	if i >= 0 {
+		command += ` -J "` + jumps[:i] + `"`
+	}
+	host := jumps[i+1:]
+	if at := strings.LastIndexByte(host, '@'); at >= 0 {
+		command += ` -l "` + host[:at] + `"`
+		host = host[at+1:]
+	}
+	if name, port, err := net.SplitHostPort(host); err == nil {
+		command += " -p " + port
+		host = name
+	}
+	return command + ` "` + strings.Trim(host, "[]") + `"`
+}
+
+// warnOfRemoteForward warns if the user's own ssh gives a forward to every guest of the domain. The domain's settings
+// cannot clear it, because that would also disable ssh -L and the editors that depend on it.
+func (d sshDomain) warnOfRemoteForward(ctx context.Context, userConfig string, w io.Writer) {
+	// No guest can have this name, so ssh-prepare does not contact the server.
+	forward := openssh.Resolve(ctx, "-F", userConfig, "_."+d.name())["remoteforward"]
+	if forward != "" {
+		fmt.Fprintf(w, "Warning: %s gives every guest RemoteForward %s, through which the guest's host can reach your computer; "+
+			"move that setting below the line: Host * !*.%s !*.%s\n", userConfig, forward, d.name(), ephemeralPrefix+d.name())
+	}
+}
