@@ -32,10 +32,11 @@ const namePollInterval = 500 * time.Millisecond
 type reach int
 
 const (
-	reachedNothing reach = iota // The name has no address, its port is closed, or it leads elsewhere.
-	reachedLoop                 // A proxy in front asks the gateway over HTTP, and passes on its redirect to HTTPS.
-	reachedPort                 // The handshake has failed, as it does without a certificate.
-	reachedGateway              // The gateway could not reach the service.
+	reachedNothing     reach = iota // The name has no address, its port is closed, or it leads elsewhere.
+	reachedLoop                     // A proxy in front asks the gateway over HTTP, and passes on its redirect to HTTPS.
+	reachedPort                     // The handshake has failed, as it does without a certificate.
+	reachedGateway                  // The gateway could not reach the service.
+	reachedServiceLoop              // The service answers only with redirects.
 	reachedService
 )
 
@@ -120,6 +121,11 @@ func (w *nameWait) observe(visit visitResult, failure *v1alpha1.CertificateFailu
 		w.cause = fmt.Errorf("%s redirects to itself, because a proxy in front connects to port 80 instead of 443: "+
 			"at Cloudflare, set the SSL/TLS mode to Full (strict), or turn off the proxy in the DNS record", w.host)
 		return true
+	case visit.reach == reachedServiceLoop:
+		w.cause = fmt.Errorf("the service behind %s redirects in a loop: the gateway provides HTTPS and sends plain HTTP to the service, "+
+			"so turn off the service's own redirect to HTTPS, or make it trust the header X-Forwarded-Proto. "+
+			"In Traefik, move the routers to the HTTP entry point, remove its redirections, and set its forwardedHeaders.trustedIPs", w.host)
+		return true
 	case failure != nil:
 		p := problem.OfCertificate(w.host, failure, now)
 		w.cause = fmt.Errorf("%s. %s", p.Message, p.Remedy)
@@ -157,6 +163,8 @@ func visitName(ctx context.Context, url, token string) visitResult {
 		return visitResult{reachedNothing, err}
 	case header.Get(proxy.ErrorHeader) != "" && status != http.StatusUnauthorized:
 		return visitResult{reachedGateway, errors.New(http.StatusText(status))}
+	case header.Get("Location") != "" && redirectsForever(ctx, url, token):
+		return visitResult{reachedServiceLoop, errRedirectLoop}
 	}
 	return visitResult{reach: reachedService}
 }
@@ -168,13 +176,16 @@ func head(ctx context.Context, url, token string) (status int, _ http.Header, _ 
 		return 0, nil, err
 	}
 	request.Header.Set(proxy.TokenHeader, token)
-	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: proxy.ConnectTimeout}).DialContext,
-		TLSHandshakeTimeout: proxy.ConnectTimeout, DisableKeepAlives: true,
-	}
-	response, err := transport.RoundTrip(request)
+	response, err := newVisitTransport().RoundTrip(request)
 	if err != nil {
 		return 0, nil, err
 	}
 	return response.StatusCode, response.Header, response.Body.Close()
+}
+
+func newVisitTransport() *http.Transport {
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: proxy.ConnectTimeout}).DialContext,
+		TLSHandshakeTimeout: proxy.ConnectTimeout, DisableKeepAlives: true,
+	}
 }

@@ -119,3 +119,46 @@ func TestNamesAreAwaitedTogether(t *testing.T) {
 	require.Equal(t, []error{nil, nil}, o.awaitNames(t.Context(), c, exposed))
 	require.Equal(t, 2, strings.Count(out.String(), "answers over HTTPS"))
 }
+
+func TestAServiceThatRedirectsForeverDoesNotAnswer(t *testing.T) {
+	t.Parallel()
+	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("another server has received the route's token")
+	}))
+	defer other.Close()
+	for name, c := range map[string]struct {
+		redirects    map[string]string
+		cookie, loop bool
+	}{
+		"to itself":         {redirects: map[string]string{"/": "http://HOST/"}, loop: true},
+		"to another scheme": {redirects: map[string]string{"/": "https://HOST"}, loop: true},
+		"to port 443":       {redirects: map[string]string{"/": "https://127.0.0.1:443/"}, loop: true},
+		"at the login":      {redirects: map[string]string{"/": "/login", "/login": "/login"}, loop: true},
+		"to the login":      {redirects: map[string]string{"/": "/login"}},
+		"to set a cookie":   {redirects: map[string]string{"/": "/"}, cookie: true},
+		"to another server": {redirects: map[string]string{"/": other.URL}},
+		"to an invalid URL": {redirects: map[string]string{"/": "%"}},
+	} {
+		mux := http.NewServeMux()
+		mux.Handle("/.infra/", &proxy.Error{Status: http.StatusNotFound})
+		mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+			assert.Equal(t, "token", r.Header.Get(proxy.TokenHeader), name)
+			if c.cookie {
+				w.Header().Set("Set-Cookie", "session=1")
+			}
+			if to := c.redirects[r.URL.Path]; to != "" && len(r.Cookies()) == 0 {
+				w.Header().Set("Location", strings.ReplaceAll(to, "HOST", r.Host))
+				w.WriteHeader(http.StatusPermanentRedirect)
+			}
+		})
+		server := httptest.NewServer(mux)
+		w := nameWait{host: "app.example.net"}
+		assert.True(t, w.observe(visitName(t.Context(), server.URL+"/", "token"), nil, time.Now()), name)
+		server.Close()
+		if c.loop {
+			assert.ErrorContains(t, w.cause, "forwardedHeaders.trustedIPs", name)
+		} else {
+			assert.NoError(t, w.cause, name)
+		}
+	}
+}
