@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+
+	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
 const (
@@ -22,23 +24,28 @@ const (
 	streamWindow, connectionWindow = 2 << 20, 64 << 20
 )
 
-// Serve answers a [Tunnel] until the input or ctx ends. It uses the first of the files that is the kubeconfig of an installation.
-func Serve(ctx context.Context, kubeconfigs []string, in io.Reader, out io.Writer) error {
+// ServeOptions configures [Serve].
+type ServeOptions struct {
+	// Kubeconfigs lists files. Serve uses the first one that is the kubeconfig of an installation.
+	Kubeconfigs []string
+	// DeployOnly allows only the requests of deploy, expose and status, and only connections to the SSH ports of guests.
+	DeployOnly bool
+}
+
+// Serve answers a [Tunnel] until the input or ctx ends.
+func Serve(ctx context.Context, o ServeOptions, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	api, missing := newAPIProxy(kubeconfigs)
+	handler, missing := newHandler(o)
 	server := &http.Server{ //nolint:gosec // sshd has authenticated the only client
 		Protocols: onlyHTTP2(), BaseContext: func(net.Listener) context.Context { return ctx },
 		HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: connectionWindow},
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case missing != nil:
+			if missing != nil {
 				fail(w, StepKubeconfig, missing, "log in as the user who ran setup, or run there as this user: sudo infra-apiserver standalone kubeconfig")
-			case r.Method == http.MethodConnect:
-				connect(w, r)
-			default:
-				api.ServeHTTP(w, r)
+				return
 			}
+			handler.ServeHTTP(w, r)
 		}),
 	}
 	if _, err := io.WriteString(out, greeting); err != nil {
@@ -50,8 +57,8 @@ func Serve(ctx context.Context, kubeconfigs []string, in io.Reader, out io.Write
 	return nil
 }
 
-func newAPIProxy(kubeconfigs []string) (http.Handler, error) {
-	config, err := loadInstallation(kubeconfigs)
+func newHandler(o ServeOptions) (http.Handler, error) {
+	config, err := loadInstallation(o.Kubeconfigs)
 	if err != nil {
 		return nil, err
 	}
@@ -60,16 +67,33 @@ func newAPIProxy(kubeconfigs []string) (http.Handler, error) {
 		return nil, err
 	}
 	transport, err := rest.TransportFor(config)
-	return &httputil.ReverseProxy{
-		Transport: transport, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) },
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			if _, foreign := errors.AsType[*tls.CertificateVerificationError](err); foreign {
-				fail(w, StepKubeconfig, errors.New("the existing one belongs to another installation"), "run there: sudo infra-apiserver standalone kubeconfig")
-				return
-			}
-			fail(w, StepService, err, "to see why, run there: sudo infra-apiserver standalone status")
-		},
-	}, err
+	if err != nil {
+		return nil, err
+	}
+	api := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }, ErrorHandler: failService}
+	if o.DeployOnly {
+		config.QPS = -1 // The status of many guests opens their connections at once.
+		reader, err := typed.NewForConfig(config)
+		if err != nil {
+			return nil, err
+		}
+		return deployOnly{api, reader.ComputeContracts()}, nil
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodConnect {
+			connect(w, r)
+			return
+		}
+		api.ServeHTTP(w, r)
+	}), nil
+}
+
+func failService(w http.ResponseWriter, _ *http.Request, err error) {
+	if _, foreign := errors.AsType[*tls.CertificateVerificationError](err); foreign {
+		fail(w, StepKubeconfig, errors.New("the existing one belongs to another installation"), "run there: sudo infra-apiserver standalone kubeconfig")
+		return
+	}
+	fail(w, StepService, err, "to see why, run there: sudo infra-apiserver standalone status")
 }
 
 func connect(w http.ResponseWriter, r *http.Request) {

@@ -93,18 +93,21 @@ func (f *factory) clientThrough(server string, overrides clientcmd.ConfigOverrid
 
 // newServeStdio returns the hidden command that --server ssh://… runs on the server.
 func newServeStdio(f *factory, s Streams) *cobra.Command {
-	return &cobra.Command{
+	var o remote.ServeOptions
+	cmd := &cobra.Command{
 		Use:    remote.Command,
 		Short:  "Forward the requests of another computer's plugin to this machine's service",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			home, _ := os.UserHomeDir() // The system's service does not require one.
-			files := remote.Kubeconfigs(home)
+			o.Kubeconfigs = remote.Kubeconfigs(home)
 			if f.kubeconfig != "" {
-				files = []string{f.kubeconfig}
+				o.Kubeconfigs = []string{f.kubeconfig}
 			}
-			return remote.Serve(cmd.Context(), files, s.In, s.rawOut)
+			return remote.Serve(cmd.Context(), o, s.In, s.rawOut)
 		},
 	}
+	cmd.Flags().BoolVar(&o.DeployOnly, "deploy-only", false, "Allow only the requests of deploy, expose and status, and connect only to guests. The client is still root in every guest.")
+	return cmd
 }
