@@ -116,6 +116,7 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err := s.checkFlags(); err != nil {
 		return err
 	}
+	warnWithoutIPv4(&s.report, ipv4Routes)
 	if exists(s.configPath()) {
 		return s.extend(cmd, account)
 	}
