@@ -70,3 +70,13 @@ func TestSetupKeepsEarlierAnswersAndCanBeRepeated(t *testing.T) {
 		require.Contains(t, out, "recovery-key export")
 	}
 }
+
+// sudo-rs ignores --preserve-env without a list.
+func TestAdviceForSudoNamesTheVariables(t *testing.T) {
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_CA_BUNDLE"} {
+		t.Setenv(name, "")
+	}
+	s := &setup{backups: "https://s3.example.net/bucket", in: strings.NewReader("")}
+	_, err := s.readBucket(t.Context())
+	require.ErrorContains(t, err, "--preserve-env=AWS_ACCESS_KEY_ID,AWS_SECRET_ACCESS_KEY")
+}

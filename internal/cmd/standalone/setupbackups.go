@@ -165,7 +165,8 @@ func (s *setup) readBucket(ctx context.Context) (b backupcontroller.Bucket, err 
 	}
 	b.AccessKeyID, b.SecretAccessKey = cmp.Or(b.AccessKeyID, s.lastBucket.AccessKeyID), cmp.Or(b.SecretAccessKey, s.lastBucket.SecretAccessKey)
 	if err == nil && (b.AccessKeyID == "" || b.SecretAccessKey == "") {
-		err = errors.New("the bucket's keys are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which sudo keeps only with --preserve-env")
+		err = errors.New("the bucket's keys are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which sudo keeps only with " +
+			"--preserve-env=AWS_ACCESS_KEY_ID,AWS_SECRET_ACCESS_KEY,AWS_REGION,AWS_DEFAULT_REGION,AWS_CA_BUNDLE")
 	}
 	return b, err
 }
