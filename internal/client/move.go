@@ -109,7 +109,7 @@ func (p *guestPair) confirmMove(ctx context.Context, host string, o *DataOptions
 	if p.spec.Data == nil {
 		o.Warn(p.String() + " declares no data, so its disk is not moved: the new guest starts with an empty disk")
 	}
-	return o.confirm(ctx, "This replaces the guest of %s with a guest at %s. %s", p, host, fate+p.unchecked())
+	return o.confirmReplacement(ctx, p, "This replaces the guest of %s with a guest at %s. %s", p, host, fate+p.unchecked())
 }
 
 // awaitReplacement is like awaitResult, for an edit that requires a new guest.

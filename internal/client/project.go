@@ -214,7 +214,7 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
 			return nil, err
 		}
-		if err := o.confirm(ctx, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {
+		if err := o.confirmReplacement(ctx, p, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {
 			return nil, err
 		}
 	}

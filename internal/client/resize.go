@@ -74,7 +74,7 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *Data
 		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
 			return nil, err
 		}
-		if err := o.confirm(ctx, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+p.unchecked()); err != nil {
+		if err := o.confirmReplacement(ctx, p, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+p.unchecked()); err != nil {
 			return nil, err
 		}
 	}

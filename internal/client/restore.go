@@ -228,7 +228,7 @@ func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOpt
 	if r.None {
 		data = "starts empty"
 	}
-	return o.confirm(ctx, "This replaces the guest of %s with a guest that %s. The old guest first attempts a final backup of %s. "+
+	return o.confirmReplacement(ctx, p, "This replaces the guest of %s with a guest that %s. The old guest first attempts a final backup of %s. "+
 		"Its other files are not kept.%s", p, data, p.paths(), p.unchecked())
 }
 

@@ -107,7 +107,7 @@ func (c *Client) ContinueMove(ctx context.Context, g DeclaredGuest, o *DataOptio
 	if err := p.checkStopFirst(o); err != nil {
 		return nil, err
 	}
-	if err := o.confirm(ctx, "This replaces the guest of %s.", g); err != nil {
+	if err := o.confirmReplacement(ctx, p, "This replaces the guest of %s.", g); err != nil {
 		return nil, err
 	}
 	result := &DataResult{Deployment: g.Deployment, Changed: true}

@@ -79,6 +79,9 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 					return fmt.Errorf("nothing was requested: %w", err)
 				}
 			}
+			if m.endsGuests() {
+				f.warnOfUnsavedMounts(cmd.Context(), c, d, contracts)
+			}
 			return m.run(cmd.Context(), f, c, d.Target, contracts)
 		},
 		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),

@@ -49,6 +49,13 @@ func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, cha
 	return m.askToContinue(ctx, "no contract was changed")
 }
 
+// warnOfUnsavedMounts names the mounts of a Compose project that the final backup does not contain.
+func (f *factory) warnOfUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, ending []string) {
+	if contracts, err := f.contracts(c); err == nil { // Ending a guest does not require this client.
+		contracts.WarnOfUnsavedMounts(ctx, d, ending, func(message string) { fmt.Fprintln(f.warnings, "Warning: "+message) })
+	}
+}
+
 // unknownGuest reports whether the deployment is on hold because the contract has a guest that the
 // deployment does not manage.
 func unknownGuest(d *client.Deployment, contract string) bool {

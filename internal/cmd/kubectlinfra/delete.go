@@ -66,6 +66,9 @@ func newDelete(f *factory, s Streams) *cobra.Command {
 }
 
 func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, plan []*client.Deletion) error {
+	for _, x := range plan {
+		f.warnOfUnsavedMounts(ctx, c, x.Deployment, x.Contracts)
+	}
 	if err := o.confirm(ctx, plan); err != nil {
 		return err
 	}

@@ -63,6 +63,22 @@ func (c *Client) InheritImages(ctx context.Context, record project.ImageRecord) 
 	return c.call(ctx, project.Runner+" compose inherit", input, io.Discard)
 }
 
+// UnsavedMounts returns the paths that the guest's Compose project mounts, and that have files outside dataPaths. The result
+// is untrusted. The call fails if the runner is of an earlier release.
+func (c *Client) UnsavedMounts(ctx context.Context, dataPaths []string) (paths []string, _ error) {
+	words := []string{project.Runner, "compose", "unsaved"}
+	for _, dir := range dataPaths {
+		words = append(words, printable.ShellQuote(dir))
+	}
+	var output bytes.Buffer
+	if err := c.call(ctx, strings.Join(words, " "), nil, &output); err != nil {
+		return nil, err
+	}
+	text := bytes.TrimSpace(output.Bytes())
+	err := json.Unmarshal(text[bytes.LastIndexByte(text, '\n')+1:], &paths)
+	return paths, err
+}
+
 // exitCode can still write to output after it has returned an error.
 func (c *Client) exitCode(ctx context.Context, command string, output io.Writer) (int, error) {
 	command = fmt.Sprintf("test -e %s && exit %d; %s", guest.FreezeRecord, pausedExitCode, command)

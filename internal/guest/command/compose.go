@@ -26,6 +26,7 @@ const composeUsage = `infra-compose runs the Compose project that kubectl infra 
   serve, stop         run and stop the project, as that service does
   session             answers the requests of the plugin
   inherit             reads from the controller which images the project had after its restored backup
+  unsaved DIRECTORY…  prints the mounts that have files outside these directories
 
 For plugins and guests of earlier releases:
 
@@ -77,6 +78,8 @@ func runProject(s streams, args []string) (int, error) {
 		return 0, r.Session(ctx, s.in, s.out)
 	case "inherit":
 		return 0, inheritImages(r, s.in)
+	case "unsaved":
+		return 0, printUnsavedMounts(r, args[1:], s.out)
 	case "wait":
 		result := r.Wait(ctx, argument, s.out)
 		if result.Message != "" {
@@ -102,6 +105,15 @@ func runProject(s streams, args []string) (int, error) {
 	}
 	fmt.Fprint(s.err, composeUsage)
 	return 0, errUsage
+}
+
+func printUnsavedMounts(r *runner.Runner, dataPaths []string, out io.Writer) error {
+	paths, err := r.UnsavedMounts(dataPaths)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(out) // The shell's startup files may have printed half a line.
+	return json.NewEncoder(out).Encode(paths)
 }
 
 func inheritImages(r *runner.Runner, in io.Reader) error {

@@ -1,0 +1,82 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const (
+	// unsavedMountsTimeout limits how long a guest that does not answer can delay its end.
+	unsavedMountsTimeout = 10 * time.Second
+	maxNamedMounts       = 10
+)
+
+// systemMounts could be declared as data, but every guest fills them itself.
+var systemMounts = []string{
+	"/etc/localtime", "/etc/timezone", "/etc/os-release", "/etc/lsb-release", "/etc/ssl/certs", "/etc/ca-certificates", "/etc/docker",
+	"/tmp", "/var/cache", "/var/log", "/var/lib/containerd", "/var/lib/dbus", "/var/lib/docker",
+}
+
+// WarnOfUnsavedMounts names the mounts of a Compose project whose files end with the guests of the given contracts.
+// It never fails, because a broken guest must remain replaceable. The receiver must serve the ComputeContracts.
+func (c *Client) WarnOfUnsavedMounts(ctx context.Context, d *Deployment, contracts []string, warn func(string)) {
+	if !d.IsProject() || !d.HasData(GuestContract) || !slices.Contains(contracts, GuestContract) {
+		return
+	}
+	paths, err := c.unsavedMounts(ctx, DeclaredGuest{d, GuestContract})
+	if err != nil {
+		warn(fmt.Sprintf("the guest of %s has not listed its mounts; if a service mounts an absolute path read-only, the files there end with the guest", d.Name))
+		return
+	}
+	if names := nameUserMounts(paths); names != "" {
+		warn(fmt.Sprintf("%s loses the files in %s with its guest, because they are not backed up; "+
+			"to keep them, first add their directories to data.paths: kubectl edit infra %[1]s", d.Name, names))
+	}
+}
+
+func (c *Client) unsavedMounts(ctx context.Context, g DeclaredGuest) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, unsavedMountsTimeout)
+	defer cancel()
+	p, err := c.declaredPair(ctx, g)
+	if err != nil || !p.running() {
+		return nil, err
+	}
+	if compute.Unreachable(p.current) {
+		return nil, ErrGuestUnreachable
+	}
+	conn, err := c.Dial(ctx, DirectGuest{ComputeContract: p.current})
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close() //nolint:errcheck // the result is known
+	return conn.UnsavedMounts(ctx, p.spec.Data.Paths)
+}
+
+// nameUserMounts lists the paths that do not belong to the guest's system. They come from the guest, so it also omits invalid ones.
+func nameUserMounts(paths []string) string {
+	var names []string
+	for _, path := range paths {
+		system := slices.ContainsFunc(systemMounts, func(dir string) bool { return project.Within(path, dir) })
+		if !system && v1alpha1.CheckDataPath(path) == nil {
+			names = append(names, strconv.Quote(path))
+		}
+	}
+	if len(names) > maxNamedMounts {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamedMounts], ", "), len(names)-maxNamedMounts)
+	}
+	return strings.Join(names, ", ")
+}
+
+// confirmReplacement is like confirm, for a change that replaces a running guest. Its warning also appears if nobody is asked.
+func (o *DataOptions) confirmReplacement(ctx context.Context, p *guestPair, format string, args ...any) error {
+	o.Contracts.WarnOfUnsavedMounts(ctx, p.Deployment, []string{p.Contract}, o.Warn)
+	return o.confirm(ctx, format, args...)
+}
