@@ -75,8 +75,9 @@ func setAccess(t *testing.T, repo string, access v1alpha1.RepoAccess) {
 // ACC29-CONFLICT (b): A record is edited while the server's putRecord call is in flight. The edit
 // to the record wins, so the API client gets 409. The object adopts the record's declaration and
 // reports SyncConflict.
+//
+// The edit and the call share one timeout, so the test must not queue at the PDS behind parallel tests.
 func TestConflictRaced(t *testing.T) {
-	t.Parallel()
 	carol := plane.Account(t, raced)
 	proxy, err := testproxy.New(plane.PDS.URL)
 	if err != nil {
