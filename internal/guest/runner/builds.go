@@ -124,10 +124,8 @@ func (r *Runner) awaitDocker(ctx context.Context) error {
 		if _, err := r.docker.Session(ctx); err == nil || r.now().After(deadline) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(dockerInterval / 4):
+		if err := r.sleep(ctx, dockerInterval/4); err != nil {
+			return err
 		}
 	}
 }

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -181,4 +182,15 @@ func TestRulesHoldInRandomTransfers(t *testing.T) {
 			l.requireGreen()
 		})
 	}
+}
+
+func TestImportWaitsForDockerInANewGuest(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, true)
+	l.d.session = 0
+	l.sleep = func(context.Context, time.Duration) error {
+		l.d.session = 1
+		return nil
+	}
+	l.mustDeploy(rollout.Updated)
 }

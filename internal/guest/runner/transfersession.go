@@ -69,6 +69,11 @@ func (s *session) handleTransfer(ctx context.Context, q *project.Request) (resul
 }
 
 func (s *session) surveyTarget(ctx context.Context, target project.Target) (project.Holding, error) {
+	if target.Volume != "" {
+		if err := s.awaitDocker(ctx); err != nil {
+			return project.Holding{}, err
+		}
+	}
 	d, err := s.inspectTarget(ctx, target)
 	if err == nil && d.record.Unfinished { // Its files may still lack their attributes.
 		err = d.indexPresentFiles(ctx, adjustFile)
