@@ -17,29 +17,42 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
+const fromLaptop = " --server ssh://server"
+
+// laptop reaches a project's server over SSH, with a round trip of 50 ms.
+type laptop struct {
+	*project
+	server   *testsshd.Server
+	programs string
+}
+
+func newLaptop(b *testing.B, p *project) *laptop {
+	l := &laptop{project: p, server: testsshd.Start(b, 50*time.Millisecond), programs: b.TempDir()}
+	require.NoError(b, l.run(b.Context(), `ln -s "$1/bin/kubectl-infra" "$2/bin"; echo "export KUBECONFIG=$KUBECONFIG" >"$2/.start"
+echo "$3" >"$0/config"; printf '#!/bin/sh\nexec %s -F %s "$@"' "$(command -v ssh)" "$0/config" >"$0/ssh"; chmod +x "$0/ssh"`))
+	return l
+}
+
+func (l *laptop) run(ctx context.Context, script string) error {
+	cmd := exec.CommandContext(ctx, "sh", "-ec", `PATH=$0:$1/bin:$PATH; `+script, l.programs, l.Root, l.server.Home, l.server.ClientConfig)
+	cmd.Env, cmd.Dir = l.Command(ctx).Env, l.dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", script, err, out)
+	}
+	return nil
+}
+
 // BenchmarkLaptop measures what --server ssh://… adds over a round trip of 50 ms.
 func BenchmarkLaptop(b *testing.B) {
-	machine, p, server := measure.Machine(), deployProject(b), testsshd.Start(b, 50*time.Millisecond)
-	programs := b.TempDir()
-	run := func(ctx context.Context, script string) error {
-		cmd := exec.CommandContext(ctx, "sh", "-ec", `PATH=$0:$1/bin:$PATH; `+script, programs, p.Root, server.Home, server.ClientConfig)
-		cmd.Env, cmd.Dir = p.Command(ctx).Env, p.dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("%s: %w\n%s", script, err, out)
-		}
-		return nil
-	}
-	require.NoError(b, run(b.Context(), `ln -s "$1/bin/kubectl-infra" "$2/bin"; echo "export KUBECONFIG=$KUBECONFIG" >"$2/.start"
-echo "$3" >"$0/config"; printf '#!/bin/sh\nexec %s -F %s "$@"' "$(command -v ssh)" "$0/config" >"$0/ssh"; chmod +x "$0/ssh"`))
+	machine, p := measure.Machine(), newLaptop(b, deployProject(b))
 	timed := func(script string) measure.Side {
 		return measure.Timed(func(ctx context.Context, _ int) error {
 			p.write(b, "compose.override.yaml", strings.Replace(projectOverride, "{LITERAL:", fmt.Sprintf("{ROUND: %q, LITERAL:", rand.Text()), 1))
-			return run(ctx, script)
+			return p.run(ctx, script)
 		})
 	}
-	const fromLaptop = " --server ssh://server"
 	updates := measure.Turns(b, 1, 5, timed("kubectl-infra deploy"+fromLaptop), timed("kubectl-infra deploy"))
-	require.EqualValues(b, 6, server.Connections.Load(), "each update must log in once")
+	require.EqualValues(b, 6, p.server.Connections.Load(), "each update must log in once")
 	lists := measure.Turns(b, 2, 15, timed("kubectl-infra list"+fromLaptop), timed("ssh server kubectl-infra list"))
 	rows := []measure.Row{
 		compareMedians(b, "List", "ssh SERVER kubectl-infra list", "≤ 1.5", lists),

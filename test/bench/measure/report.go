@@ -26,6 +26,7 @@ const (
 	Backups     = "Backups"
 	Services    = "Packaged services"
 	Compose     = "Compose projects"
+	Imports     = "Imports"
 	Laptop      = "From a laptop"
 	Builds      = "Builds"
 	Recovery    = "Recovery"
