@@ -121,7 +121,7 @@ func TestBackslashesSeparateDirectories(t *testing.T) {
 		project["app/docker/file"] = "FROM scratch"
 		project["conf/env"] = "A=1"
 		p, b, _ := pack(t, project, Options{}, Settings{})
-		assert.NoError(t, p.Skip(&Settings{}, []string{`.\conf`}))
+		require.NoError(t, p.Skip(&Settings{}, []string{`.\conf`}))
 		revisions = append(revisions, b.Revision())
 	}
 	assert.Equal(t, revisions[0], revisions[1])

@@ -65,8 +65,9 @@ func servesSSH(cc *v1alpha1.ComputeContract, address string) bool {
 func forbid(w http.ResponseWriter, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusForbidden)
-	_ = json.NewEncoder(w).Encode(metav1.Status{ // The client notices a broken stream.
+	status := metav1.Status{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"},
 		Status:   metav1.StatusFailure, Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Message: message,
-	})
+	}
+	_ = json.NewEncoder(w).Encode(status) //nolint:errchkjson // the client notices a broken stream
 }

@@ -34,7 +34,7 @@ func TestOnlyTheRequestsOfADeployAreAdmitted(t *testing.T) {
 		`POST API/computecontracts/a/backup {"annotation": "OUR/check-now", "value": "1"}`,
 		`POST API/computecontracts/-/backupstorage {"name": "blog"}`,
 	} {
-		assert.NoError(t, admit(request(t, line)), line)
+		require.NoError(t, admit(request(t, line)), line)
 	}
 	for _, line := range []string{
 		`POST API/computecontracts/-/recoverykey {}`,

@@ -232,20 +232,21 @@ func (s *session) receiveContents(ctx context.Context, t *transfer) error {
 	dir, contents := s.spool(t.Key(), contentsDir), tar.NewReader(input)
 	for {
 		header, err := contents.Next()
-		switch {
-		case errors.Is(err, io.EOF):
+		if errors.Is(err, io.EOF) {
 			return nil
-		case err != nil:
+		} else if err != nil {
 			return err
-		case !contentName.MatchString(header.Name):
-			return fmt.Errorf("invalid content name %q", header.Name)
 		}
-		delete(t.spool, header.Name)
-		digest, err := spoolFile(ctx, filepath.Join(dir, header.Name), contents)
+		name := header.Name
+		if !contentName.MatchString(name) {
+			return fmt.Errorf("invalid content name %q", name)
+		}
+		delete(t.spool, name)
+		digest, err := spoolFile(ctx, filepath.Join(dir, name), contents)
 		if err != nil {
 			return err
 		}
-		t.spool[header.Name] = spooledContent{size: header.Size, digest: digest, current: true}
+		t.spool[name] = spooledContent{size: header.Size, digest: digest, current: true}
 	}
 }
 
