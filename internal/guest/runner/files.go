@@ -148,7 +148,10 @@ func (f files) tryLock(name string, how int) (unlock func(), _ error) {
 	if err != nil {
 		return nil, err
 	}
-	unlock = func() { _ = file.Close() } // The file is empty.
+	unlock = func() {
+		_ = unix.Flock(int(file.Fd()), unix.LOCK_UN) // A child process shares the lock until it executes its program.
+		_ = file.Close()                             // The file is empty.
+	}
 	if err = unix.Flock(int(file.Fd()), how|unix.LOCK_NB); err == nil {
 		return unlock, nil
 	}
