@@ -136,7 +136,7 @@ func (c *Copy) leaveData(s *Source, holding project.Holding) error {
 		"`kubectl infra exec %[1]s -- docker volume rm %s`, and then import again", c.Project, printable.ShellQuote(t.Volume))
 	switch {
 	case t.Volume == "" && holding.Version > 0:
-		c.User.Report(s.name()+" has changed in the guest, so it is kept as data, and your copy is not used", 0, 0)
+		c.warnf("%s has changed in the guest, so it is kept as data, and your copy is not used", s.name())
 	case t.Volume == "":
 		c.warnf("%s already has other files in the guest, so it is kept as data, and your copy is not used. To use your copy, "+
 			"move the files of that mount out of %s in the guest, and deploy again.", s.name(), path.Join(project.Root, t.Path))

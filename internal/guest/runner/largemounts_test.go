@@ -97,7 +97,7 @@ func TestEveryWriteMakesALargeMountData(t *testing.T) {
 			data := contentsOf(t, l.site(""))
 			require.NoError(t, os.RemoveAll(l.own("")))
 			require.NoError(t, os.Symlink("site", l.own("")), "any read of this loop fails")
-			require.Contains(t, l.mustDeploy(rollout.Unchanged), "./site has changed in the guest")
+			require.Contains(t, l.mustDeploy(rollout.Unchanged), "Warning: ./site has changed in the guest")
 			require.Equal(t, data, contentsOf(t, l.site("")))
 		})
 	}
