@@ -92,13 +92,21 @@ func (r *Runner) checkAttempt(a *attempt, id project.SecretID, revision string) 
 	case a.DockerDown:
 		return docker.ErrDown
 	case a.Secret == id && a.AwaitsData && a.Revision == "":
-		return failCheck(projectreport.DataMissing, a.Message)
+		return r.explainMissingData(a)
 	case a.Secret == id && (a.Refusal != "" || a.Message != "" && a.CreatedAt.IsZero()):
 		return failCheck(projectreport.NotApplied, "the project's last update has failed: "+cmp.Or(a.Refusal, a.Message))
 	case a.Secret != id || a.CreatedAt.IsZero() || a.Phase == phaseStopped:
 		return failCheck(projectreport.Starting, "the project is being started or updated")
 	}
 	return nil
+}
+
+// explainMissingData asks for no deploy during the restore of an older backup, because a deploy waits for the end of that restore.
+func (f files) explainMissingData(a *attempt) error {
+	if !exists(f.local(inheritedFile)) {
+		return failCheck(projectreport.DataMissing, a.Message)
+	}
+	return failCheck(projectreport.BackupLacksData, projectreport.Finding{Cause: projectreport.BackupLacksData}.String())
 }
 
 // restartRequired reports whether a package asks for a restart. Debian's Docker neither asks nor restarts after its upgrade.

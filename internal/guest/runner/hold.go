@@ -86,8 +86,10 @@ func (d *destination) awaitsFiles(begun bool) bool {
 		return true
 	case d.hasFiles:
 		return false
-	case d.Volume != "": // The user may have emptied it after its import.
-		return begun || d.Version > 0 && d.record.Version == 0
+	case d.Volume != "" && d.Version > 0 && d.record.Version == 0:
+		return true
+	case d.Volume != "": // If the volume exists, the services have already run without files in it.
+		return begun && d.dir == ""
 	}
 	return d.Version > 0 && (d.record.Version == 0 || !exists(d.dir))
 }

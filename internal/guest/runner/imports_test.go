@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 func TestImportHappensOnce(t *testing.T) {
@@ -193,4 +194,33 @@ func TestImportWaitsForDockerInANewGuest(t *testing.T) {
 		return nil
 	}
 	l.mustDeploy(rollout.Updated)
+}
+
+func TestFailedImportDoesNotHoldARunningProjectBack(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, true)
+	l.deploy(spec{file: gallery}, project.Succeeded)
+	l.source, l.input = filecopy.StandardInput, bytes.NewReader(append(tarOf(t, l.source)[:2000], "garbage"...))
+	l.failToDeploy("cannot be imported")
+	l.reboot()
+	l.pass(30)
+	l.requireGreen()
+}
+
+func tarOf(t *testing.T, dir string) []byte {
+	archive, err := exec.Command("tar", "-C", dir, "-cf", "-", ".").Output()
+	require.NoError(t, err)
+	return archive
+}
+
+func TestRestoreFromBeforeTheFirstUploadDoesNotAskForADeploy(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, false)
+	l.requireHeld()
+	require.NoError(t, os.MkdirAll(l.path(project.Root), 0o755))
+	early := l.backUp()
+	l.mustDeploy(rollout.Updated)
+	l.restore(early)
+	l.pass(20)
+	require.Equal(t, projectreport.Findings{{Cause: projectreport.BackupLacksData}}, l.report().Findings)
 }

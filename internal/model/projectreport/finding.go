@@ -43,7 +43,9 @@ const (
 	Starting      Cause = "Starting"
 	FilesMissing  Cause = "FilesMissing"
 	DataMissing   Cause = "DataMissing"
-	Unknown       Cause = "Unknown"
+	// BackupLacksData replaces DataMissing in a guest that has restored an older backup.
+	BackupLacksData Cause = "BackupLacksData"
+	Unknown         Cause = "Unknown"
 )
 
 // In a sentence, NAME, OTHER and NUMBER stand for the fields of a Finding.
@@ -73,6 +75,7 @@ var sentences = map[Cause]string{
 	Starting:             "the project is being started or updated",
 	FilesMissing:         "a mount or the project's state in /srv/compose is missing",
 	DataMissing:          "no service starts until a deploy has finished sending the project's data; if it was interrupted, repeat it",
+	BackupLacksData:      "the restored backup was taken before a deploy had sent the project's data; undo the restore with the command move --abort, and restore a later backup",
 	Unknown:              "the state of the project is unknown",
 }
 
