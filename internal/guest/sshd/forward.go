@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -54,6 +55,9 @@ func connect(channel ssh.NewChannel, conn net.Conn, err error) {
 	join(accepted, requests, conn)
 }
 
+// lingerTimeout is how long a service can take to read its remaining input after its output has found the channel closed.
+const lingerTimeout = 2 * time.Second
+
 // join copies data in both directions, and propagates EOF separately for each direction.
 func join(channel ssh.Channel, requests <-chan *ssh.Request, conn net.Conn) {
 	closed := make(chan struct{})
@@ -64,7 +68,10 @@ func join(channel ssh.Channel, requests <-chan *ssh.Request, conn net.Conn) {
 	sent := make(chan struct{})
 	go func() {
 		_, _ = io.Copy(channel, conn)
-		_ = channel.CloseWrite()
+		if err := channel.CloseWrite(); err != nil {
+			// The client has left. A service that is blocked in a write would never read the rest of its input.
+			_ = conn.SetWriteDeadline(time.Now().Add(lingerTimeout))
+		}
 		close(sent)
 	}()
 	_, _ = io.Copy(conn, channel)
