@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-2e6a39f9.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-078986ce.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-b3d9c59e.infras.socialweb.computer
+    schema: v1alpha1-1fd22e93.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-2e6a39f9.ephemeralinfras.socialweb.computer
+  name: v1alpha1-078986ce.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -797,6 +797,41 @@ spec:
               x-kubernetes-list-map-keys:
               - contract
               x-kubernetes-list-type: map
+            tcpRoutes:
+              description: tcpRoutes opens up to 32 TCP ports of the gateway to everyone,
+                for services that do not speak HTTP. To change them, you need the
+                same permission as for a route. This field is never published, and
+                a change does not affect the guests.
+              items:
+                description: TCPRoute opens a TCP port at the gateway's address to
+                  everyone. The gateway forwards each connection over SSH to a service
+                  in a guest, which therefore sees a local address instead of the
+                  client's.
+                properties:
+                  contract:
+                    description: contract names the contract whose guest receives
+                      the connections.
+                    type: string
+                  listen:
+                    description: listen is the gateway's port, 1 to 65535. The installation
+                      must allow it. If two deployments use the same port, the route
+                      that had it first keeps it.
+                    format: int32
+                    type: integer
+                  port:
+                    description: port is a TCP port on the guest's loopback interface,
+                      1 to 65535.
+                    format: int32
+                    type: integer
+                required:
+                - contract
+                - listen
+                - port
+                type: object
+              type: array
+              x-kubernetes-list-map-keys:
+              - listen
+              x-kubernetes-list-type: map
             ttlSeconds:
               default: 3600
               description: 'ttlSeconds is the maximum lifetime of the deployment,
@@ -1357,9 +1392,9 @@ spec:
                 format: date-time
                 type: string
               description: routedSince maps the host of each route to the time at
-                which the deployment gained it. A route without an entry is older
-                than all routes that have one. Only the server writes this field.
-                Not published.
+                which the deployment gained it. The key of a TCP route is its port,
+                as in "TCP/2222". A route without an entry is older than all routes
+                that have one. Only the server writes this field. Not published.
               type: object
             states:
               description: states describes the guest of each contract. Not published.
@@ -1434,6 +1469,33 @@ spec:
                 - contract
                 - since
                 - state
+                type: object
+              type: array
+              x-kubernetes-list-type: atomic
+            tcpRoutes:
+              description: tcpRoutes says for each entry of spec.tcpRoutes whether
+                the gateway listens at its port. Not published.
+              items:
+                description: TCPRouteStatus describes a port of the gateway.
+                properties:
+                  address:
+                    description: address is the IP address at which the gateway listens.
+                      It is empty for all addresses of its machine.
+                    type: string
+                  listen:
+                    description: listen is the gateway's port.
+                    format: int32
+                    type: integer
+                  message:
+                    description: message says why the gateway does not listen, or
+                      who cannot reach the open port.
+                    type: string
+                  reason:
+                    description: reason is Listening, PortNotAllowed or PortTaken.
+                    type: string
+                required:
+                - listen
+                - reason
                 type: object
               type: array
               x-kubernetes-list-type: atomic

@@ -42,3 +42,16 @@ func Ports(value string) (ports []int32) {
 	}
 	return ports
 }
+
+// TCPSuffix follows a port in AnnotationRoutePorts whose service need not speak HTTP. Ports, and so an earlier release, ignores that entry.
+const TCPSuffix = "/tcp"
+
+// TCPPorts is like Ports for the entries with TCPSuffix.
+func TCPPorts(value string) (ports []int32) {
+	for word := range strings.SplitSeq(value, ",") {
+		if number, found := strings.CutSuffix(word, TCPSuffix); found {
+			ports = append(ports, Ports(number)...)
+		}
+	}
+	return ports
+}

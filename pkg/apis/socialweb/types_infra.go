@@ -94,6 +94,10 @@ type InfraSpec struct {
 	// approvals records who may receive new SSH keys, connections and Secrets. The server maintains it, so
 	// omit it from your manifests. This field is never published.
 	Approvals []ContractApproval
+	// tcpRoutes opens up to 32 TCP ports of the gateway to everyone, for services that do not speak HTTP.
+	// To change them, you need the same permission as for a route. This field is never published, and a
+	// change does not affect the guests.
+	TCPRoutes []TCPRoute
 }
 
 // InfraStatus is the observed state of a deployment.
@@ -135,7 +139,10 @@ type InfraStatus struct {
 	Losses []GuestLoss
 	// refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.
 	RefusedAction string
-	// routedSince maps the host of each route to the time at which the deployment gained it. A route
-	// without an entry is older than all routes that have one. Only the server writes this field. Not published.
+	// routedSince maps the host of each route to the time at which the deployment gained it. The key of
+	// a TCP route is its port, as in "TCP/2222". A route without an entry is older than all routes that have one.
+	// Only the server writes this field. Not published.
 	RoutedSince map[string]metav1.MicroTime
+	// tcpRoutes says for each entry of spec.tcpRoutes whether the gateway listens at its port. Not published.
+	TCPRoutes []TCPRouteStatus
 }

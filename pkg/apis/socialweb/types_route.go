@@ -42,3 +42,27 @@ type RouteLink struct {
 	// expiresAt is when the link stops working. If omitted, the link works until you remove it.
 	ExpiresAt *metav1.Time
 }
+
+// TCPRoute opens a TCP port at the gateway's address to everyone. The gateway forwards each connection
+// over SSH to a service in a guest, which therefore sees a local address instead of the client's.
+type TCPRoute struct {
+	// listen is the gateway's port, 1 to 65535. The installation must allow it. If two deployments use
+	// the same port, the route that had it first keeps it.
+	Listen int32
+	// contract names the contract whose guest receives the connections.
+	Contract string
+	// port is a TCP port on the guest's loopback interface, 1 to 65535.
+	Port int32
+}
+
+// TCPRouteStatus describes a port of the gateway.
+type TCPRouteStatus struct {
+	// listen is the gateway's port.
+	Listen int32
+	// reason is Listening, PortNotAllowed or PortTaken.
+	Reason string
+	// address is the IP address at which the gateway listens. It is empty for all addresses of its machine.
+	Address string
+	// message says why the gateway does not listen, or who cannot reach the open port.
+	Message string
+}

@@ -142,6 +142,10 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.RouteLinkApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("SecretReference"):
 		return &socialwebv1alpha1.SecretReferenceApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("TCPRoute"):
+		return &socialwebv1alpha1.TCPRouteApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("TCPRouteStatus"):
+		return &socialwebv1alpha1.TCPRouteStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("TCPSocketCheck"):
 		return &socialwebv1alpha1.TCPSocketCheckApplyConfiguration{}
 

@@ -181,6 +181,8 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.SSHCertificateRequestSpec{}.OpenAPIModelName():    schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestSpec(ref),
 		socialwebv1alpha1.SSHCertificateRequestStatus{}.OpenAPIModelName():  schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestStatus(ref),
 		socialwebv1alpha1.SecretReference{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_SecretReference(ref),
+		socialwebv1alpha1.TCPRoute{}.OpenAPIModelName():                     schema_pkg_apis_socialweb_v1alpha1_TCPRoute(ref),
+		socialwebv1alpha1.TCPRouteStatus{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_TCPRouteStatus(ref),
 		socialwebv1alpha1.TCPSocketCheck{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_TCPSocketCheck(ref),
 	}
 }
@@ -7776,6 +7778,29 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							},
 						},
 					},
+					"tcpRoutes": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"listen",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "listen",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "tcpRoutes opens up to 32 TCP ports of the gateway to everyone, for services that do not speak HTTP. To change them, you need the same permission as for a route. This field is never published, and a change does not affect the guests.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.TCPRoute{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"ttlSeconds": {
 						SchemaProps: spec.SchemaProps{
 							Description: "ttlSeconds is the maximum lifetime of the deployment, measured from its creation: 60 to 315360000 seconds, 3600 by default. Published in the record.",
@@ -7804,7 +7829,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Connection{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractApproval{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
+			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Connection{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractApproval{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName(), socialwebv1alpha1.TCPRoute{}.OpenAPIModelName()},
 	}
 }
 
@@ -8036,13 +8061,31 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 					},
 					"routedSince": {
 						SchemaProps: spec.SchemaProps{
-							Description: "routedSince maps the host of each route to the time at which the deployment gained it. A route without an entry is older than all routes that have one. Only the server writes this field. Not published.",
+							Description: "routedSince maps the host of each route to the time at which the deployment gained it. The key of a TCP route is its port, as in \"TCP/2222\". A route without an entry is older than all routes that have one. Only the server writes this field. Not published.",
 							Type:        []string{"object"},
 							AdditionalProperties: &spec.SchemaOrBool{
 								Allows: true,
 								Schema: &spec.Schema{
 									SchemaProps: spec.SchemaProps{
 										Ref: ref(v1.MicroTime{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+					"tcpRoutes": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "tcpRoutes says for each entry of spec.tcpRoutes whether the gateway listens at its port. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.TCPRouteStatus{}.OpenAPIModelName()),
 									},
 								},
 							},
@@ -8072,7 +8115,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1.MicroTime{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1.MicroTime{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName(), socialwebv1alpha1.TCPRouteStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -9226,11 +9269,34 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							},
 						},
 					},
+					"tcpRoutes": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-map-keys": []interface{}{
+									"listen",
+								},
+								"x-kubernetes-list-type":       "map",
+								"x-kubernetes-patch-merge-key": "listen",
+								"x-kubernetes-patch-strategy":  "merge",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "tcpRoutes opens up to 32 TCP ports of the gateway to everyone, for services that do not speak HTTP. To change them, you need the same permission as for a route. This field is never published, and a change does not affect the guests.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.TCPRoute{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Connection{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractApproval{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName()},
+			socialwebv1alpha1.Check{}.OpenAPIModelName(), socialwebv1alpha1.Connection{}.OpenAPIModelName(), socialwebv1alpha1.Contract{}.OpenAPIModelName(), socialwebv1alpha1.ContractApproval{}.OpenAPIModelName(), socialwebv1alpha1.ContractBackup{}.OpenAPIModelName(), socialwebv1alpha1.ContractSecret{}.OpenAPIModelName(), socialwebv1alpha1.RecordBinding{}.OpenAPIModelName(), socialwebv1alpha1.Route{}.OpenAPIModelName(), socialwebv1alpha1.TCPRoute{}.OpenAPIModelName()},
 	}
 }
 
@@ -9462,7 +9528,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 					},
 					"routedSince": {
 						SchemaProps: spec.SchemaProps{
-							Description: "routedSince maps the host of each route to the time at which the deployment gained it. A route without an entry is older than all routes that have one. Only the server writes this field. Not published.",
+							Description: "routedSince maps the host of each route to the time at which the deployment gained it. The key of a TCP route is its port, as in \"TCP/2222\". A route without an entry is older than all routes that have one. Only the server writes this field. Not published.",
 							Type:        []string{"object"},
 							AdditionalProperties: &spec.SchemaOrBool{
 								Allows: true,
@@ -9474,11 +9540,29 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							},
 						},
 					},
+					"tcpRoutes": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "tcpRoutes says for each entry of spec.tcpRoutes whether the gateway listens at its port. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.TCPRouteStatus{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1.MicroTime{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1.MicroTime{}.OpenAPIModelName(), socialwebv1alpha1.ContractDataStatus{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.GuestLoss{}.OpenAPIModelName(), socialwebv1alpha1.GuestStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName(), socialwebv1alpha1.TCPRouteStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -10168,6 +10252,88 @@ func schema_pkg_apis_socialweb_v1alpha1_SecretReference(ref common.ReferenceCall
 					},
 				},
 				Required: []string{"name"},
+			},
+		},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_TCPRoute(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "TCPRoute opens a TCP port at the gateway's address to everyone. The gateway forwards each connection over SSH to a service in a guest, which therefore sees a local address instead of the client's.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"listen": {
+						SchemaProps: spec.SchemaProps{
+							Description: "listen is the gateway's port, 1 to 65535. The installation must allow it. If two deployments use the same port, the route that had it first keeps it.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract names the contract whose guest receives the connections.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"port": {
+						SchemaProps: spec.SchemaProps{
+							Description: "port is a TCP port on the guest's loopback interface, 1 to 65535.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+				},
+				Required: []string{"listen", "contract", "port"},
+			},
+		},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_TCPRouteStatus(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "TCPRouteStatus describes a port of the gateway.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"listen": {
+						SchemaProps: spec.SchemaProps{
+							Description: "listen is the gateway's port.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"reason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reason is Listening, PortNotAllowed or PortTaken.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"address": {
+						SchemaProps: spec.SchemaProps{
+							Description: "address is the IP address at which the gateway listens. It is empty for all addresses of its machine.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"message": {
+						SchemaProps: spec.SchemaProps{
+							Description: "message says why the gateway does not listen, or who cannot reach the open port.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"listen", "reason"},
 			},
 		},
 	}

@@ -3,6 +3,7 @@ package secrets
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 
@@ -26,13 +27,30 @@ func routeChange(now, was *socialweb.InfraSpec) string {
 	if !equality.Semantic.DeepEqual(now.Routes, was.Routes) {
 		return "spec.routes: a route gives access to a guest's loopback ports"
 	}
+	if !slices.Equal(now.TCPRoutes, was.TCPRoutes) {
+		return "spec.tcpRoutes: a route gives access to a guest's loopback ports"
+	}
 	for _, route := range now.Routes {
-		if is := recipientOf(now, route.Contract); is != "" && is != recipientOf(was, route.Contract) {
-			return fmt.Sprintf("spec.contracts: the change to contract %q determines who serves %s", route.Contract, route.Host)
+		if change := serverChange(now, was, route.Contract, route.Host); change != "" {
+			return change
 		}
-		if now.Record != nil && was.Record == nil {
-			return "spec.record: the record determines who serves " + route.Host
+	}
+	for _, route := range now.TCPRoutes {
+		if change := serverChange(now, was, route.Contract, fmt.Sprint("port ", route.Listen)); change != "" {
+			return change
 		}
+	}
+	return ""
+}
+
+// serverChange returns "" unless a write affects who serves the name or the port of a route.
+func serverChange(now, was *socialweb.InfraSpec, contract, served string) string {
+	recipient := recipientOf(now, contract)
+	switch {
+	case recipient != "" && recipient != recipientOf(was, contract):
+		return fmt.Sprintf("spec.contracts: the change to contract %q determines who serves %s", contract, served)
+	case now.Record != nil && was.Record == nil:
+		return "spec.record: the record determines who serves " + served
 	}
 	return ""
 }

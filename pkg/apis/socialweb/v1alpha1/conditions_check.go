@@ -22,4 +22,5 @@ const (
 )
 
 // AnnotationRoutePorts on a ComputeContract lists the ports of its contract's routes, separated by commas.
+// A port to which only TCP routes lead has the suffix "/tcp".
 const AnnotationRoutePorts = "infra.socialweb.computer/route-ports"

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// MaxRoutes is the maximum number of routes in a deployment.
+	// MaxRoutes is the maximum number of routes in a deployment, and that of its TCP routes.
 	MaxRoutes = 32
 	// MaxRouteLinks is the maximum number of links in a route.
 	MaxRouteLinks = 16

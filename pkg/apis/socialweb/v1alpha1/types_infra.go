@@ -134,6 +134,15 @@ type InfraSpec struct {
 	// +listType=map
 	// +listMapKey=contract
 	Approvals []ContractApproval `json:"approvals,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
+	// tcpRoutes opens up to 32 TCP ports of the gateway to everyone, for services that do not speak HTTP.
+	// To change them, you need the same permission as for a route. This field is never published, and a
+	// change does not affect the guests.
+	// +optional
+	// +patchMergeKey=listen
+	// +patchStrategy=merge
+	// +listType=map
+	// +listMapKey=listen
+	TCPRoutes []TCPRoute `json:"tcpRoutes,omitempty" patchStrategy:"merge" patchMergeKey:"listen"`
 }
 
 // InfraStatus is the observed state of a deployment.
@@ -212,8 +221,13 @@ type InfraStatus struct {
 	// refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.
 	// +optional
 	RefusedAction string `json:"refusedAction,omitempty"`
-	// routedSince maps the host of each route to the time at which the deployment gained it. A route
-	// without an entry is older than all routes that have one. Only the server writes this field. Not published.
+	// routedSince maps the host of each route to the time at which the deployment gained it. The key of
+	// a TCP route is its port, as in "TCP/2222". A route without an entry is older than all routes that have one.
+	// Only the server writes this field. Not published.
 	// +optional
 	RoutedSince map[string]metav1.MicroTime `json:"routedSince,omitempty"`
+	// tcpRoutes says for each entry of spec.tcpRoutes whether the gateway listens at its port. Not published.
+	// +optional
+	// +listType=atomic
+	TCPRoutes []TCPRouteStatus `json:"tcpRoutes,omitempty"`
 }

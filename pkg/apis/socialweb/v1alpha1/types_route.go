@@ -57,3 +57,34 @@ type RouteLink struct {
 	// +optional
 	ExpiresAt *metav1.Time `json:"expiresAt,omitempty"`
 }
+
+// TCPRoute opens a TCP port at the gateway's address to everyone. The gateway forwards each connection
+// over SSH to a service in a guest, which therefore sees a local address instead of the client's.
+type TCPRoute struct {
+	// listen is the gateway's port, 1 to 65535. The installation must allow it. If two deployments use
+	// the same port, the route that had it first keeps it.
+	// +required
+	Listen int32 `json:"listen"`
+	// contract names the contract whose guest receives the connections.
+	// +required
+	Contract string `json:"contract"`
+	// port is a TCP port on the guest's loopback interface, 1 to 65535.
+	// +required
+	Port int32 `json:"port"`
+}
+
+// TCPRouteStatus describes a port of the gateway.
+type TCPRouteStatus struct {
+	// listen is the gateway's port.
+	// +required
+	Listen int32 `json:"listen"`
+	// reason is Listening, PortNotAllowed or PortTaken.
+	// +required
+	Reason string `json:"reason"`
+	// address is the IP address at which the gateway listens. It is empty for all addresses of its machine.
+	// +optional
+	Address string `json:"address,omitempty"`
+	// message says why the gateway does not listen, or who cannot reach the open port.
+	// +optional
+	Message string `json:"message,omitempty"`
+}

@@ -376,6 +376,16 @@ func (in SecretReference) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in TCPRoute) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPRoute"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in TCPRouteStatus) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPRouteStatus"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in TCPSocketCheck) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPSocketCheck"
 }

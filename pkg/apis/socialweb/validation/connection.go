@@ -61,7 +61,8 @@ func validateEnds(spec *socialweb.InfraSpec, c socialweb.Connection, path *field
 	}
 	declared := slices.ContainsFunc(from.Ports, func(p socialweb.ContractPort) bool { return p.Port == port })
 	routed := slices.ContainsFunc(spec.Routes, func(r socialweb.Route) bool { return r.Contract == c.From && r.Port == port })
-	if declared || routed {
+	forwarded := slices.ContainsFunc(spec.TCPRoutes, func(r socialweb.TCPRoute) bool { return r.Contract == c.From && r.Port == port })
+	if declared || routed || forwarded {
 		errs = append(errs, field.Invalid(path.Child("localPort"), port, fmt.Sprintf("contract %q has its own service on this port: set another localPort", c.From)))
 	}
 	return errs

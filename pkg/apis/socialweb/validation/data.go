@@ -192,6 +192,7 @@ func droppedPaths(c, was *socialweb.Contract) []string {
 // if it drops a directory from the backups, or if it changes data.from although the contract's guest will not be replaced.
 func InfraUpdateWarnings(infra, old *socialweb.Infra) []string {
 	warnings := append(InfraWarnings(&infra.Spec), removedRouteWarnings(&infra.Spec, &old.Spec)...)
+	warnings = append(warnings, removedTCPRouteWarnings(&infra.Spec, &old.Spec)...)
 	for i := range infra.Spec.Contracts {
 		c := &infra.Spec.Contracts[i]
 		was := contractNamed(&old.Spec, c.Name)

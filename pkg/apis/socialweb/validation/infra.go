@@ -43,6 +43,7 @@ func validatePrivateSpec(spec, old *socialweb.InfraSpec, status *socialweb.Recor
 	}
 	errs = append(errs, validateReplaceUnreachable(spec.ReplaceUnreachableAfterSeconds, path.Child("replaceUnreachableAfterSeconds"))...)
 	errs = append(errs, validateRoutes(spec.Routes, path.Child("routes"))...)
+	errs = append(errs, validateTCPRoutes(spec.TCPRoutes, path.Child("tcpRoutes"))...)
 	errs = append(errs, validateChecks(spec, old, path.Child("checks"))...)
 	errs = append(errs, validateConnections(spec, old, path.Child("connections"))...)
 	errs = append(errs, validateApprovals(spec.Approvals, path.Child("approvals"))...)

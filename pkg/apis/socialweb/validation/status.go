@@ -45,6 +45,7 @@ func validateInfraStatus(status *socialweb.InfraStatus, phases []socialweb.Deplo
 	errs = append(errs, validateLength(status.RefusedAction, MaxMessage, path.Child("refusedAction"))...)
 	errs = append(errs, validateContractDataStatuses(status.Data, path.Child("data"))...)
 	errs = append(errs, validateLength(status.GatewayURL, MaxMessage, path.Child("gatewayURL"))...)
+	errs = append(errs, validateTCPRouteStatuses(status.TCPRoutes, path.Child("tcpRoutes"))...)
 	errs = append(errs, validateConditions(status.Conditions, path.Child("conditions"))...)
 	return append(errs, validateRecordStatus(status.Record, path.Child("record"))...)
 }

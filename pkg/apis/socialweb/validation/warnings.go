@@ -39,7 +39,7 @@ func InfraWarnings(spec *socialweb.InfraSpec) []string {
 			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].policy: %q is not one of %s: the contract waits for a custom fulfiller that implements this policy", i, shorten(c.Policy), strings.Join(policies[1:], ", ")))
 		}
 	}
-	return slices.Concat(warnings, dataWarnings(spec), routeWarnings(spec), checkWarnings(spec))
+	return slices.Concat(warnings, dataWarnings(spec), routeWarnings(spec), tcpRouteWarnings(spec), checkWarnings(spec))
 }
 
 // policies lists the bid policies of the built-in requester. The empty string selects "first".

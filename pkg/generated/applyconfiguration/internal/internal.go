@@ -1084,6 +1084,14 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: tcpRoutes
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPRoute
+          elementRelationship: associative
+          keys:
+          - listen
     - name: ttlSeconds
       type:
         scalar: numeric
@@ -1185,6 +1193,12 @@ var schemaYAML = typed.YAMLObject(`types:
         list:
           elementType:
             namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus
+          elementRelationship: atomic
+    - name: tcpRoutes
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPRouteStatus
           elementRelationship: atomic
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EventSourceReference
   map:
@@ -1572,6 +1586,14 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: tcpRoutes
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPRoute
+          elementRelationship: associative
+          keys:
+          - listen
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.InfraStatus
   map:
     fields:
@@ -1657,6 +1679,12 @@ var schemaYAML = typed.YAMLObject(`types:
         list:
           elementType:
             namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus
+          elementRelationship: atomic
+    - name: tcpRoutes
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPRouteStatus
           elementRelationship: atomic
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.MoveStatus
   map:
@@ -1862,6 +1890,38 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: namespace
       type:
         scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPRoute
+  map:
+    fields:
+    - name: contract
+      type:
+        scalar: string
+      default: ""
+    - name: listen
+      type:
+        scalar: numeric
+      default: 0
+    - name: port
+      type:
+        scalar: numeric
+      default: 0
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPRouteStatus
+  map:
+    fields:
+    - name: address
+      type:
+        scalar: string
+    - name: listen
+      type:
+        scalar: numeric
+      default: 0
+    - name: message
+      type:
+        scalar: string
+    - name: reason
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPSocketCheck
   map:
     fields:

@@ -50,14 +50,14 @@ func common(resource, singular, short string, p parts) registry.Kind {
 			if old == nil {
 				completeStates(spec, &socialweb.InfraSpec{})
 				completeSecretRefs(spec, &socialweb.InfraSpec{})
-				trackHosts(status, spec.Routes, nil)
+				trackClaims(status, spec, &socialweb.InfraSpec{})
 				completeNew(ctx, spec)
 				return
 			}
 			was, _ := p(old)
 			completeStates(spec, was)
 			completeSecretRefs(spec, was)
-			trackHosts(status, spec.Routes, was.Routes)
+			trackClaims(status, spec, was)
 			complete(ctx, spec, was, registry.IsManifest(obj))
 		},
 		Created: func(sent, is runtime.Object) []string {

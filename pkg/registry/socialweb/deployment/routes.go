@@ -6,21 +6,34 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// trackHosts updates status.routedSince, which decides between two routes with the same host. The
+// trackClaims updates status.routedSince, which decides between two routes with the same host or port. The
 // creation time cannot decide that, because a record can set it and an old deployment can gain a route.
-func trackHosts(status *socialweb.InfraStatus, routes, oldRoutes []socialweb.Route) {
+func trackClaims(status *socialweb.InfraStatus, spec, old *socialweb.InfraSpec) {
 	since := map[string]metav1.MicroTime{}
-	for _, route := range routes {
-		if !slices.ContainsFunc(oldRoutes, func(old socialweb.Route) bool { return old.Host == route.Host }) {
-			since[route.Host] = metav1.NewMicroTime(time.Now().Truncate(time.Microsecond))
-		} else if known, ok := status.RoutedSince[route.Host]; ok {
-			since[route.Host] = known
+	earlier := claimsOf(old)
+	for _, claim := range claimsOf(spec) {
+		if !slices.Contains(earlier, claim) {
+			since[claim] = metav1.NewMicroTime(time.Now().Truncate(time.Microsecond))
+		} else if known, ok := status.RoutedSince[claim]; ok {
+			since[claim] = known
 		}
 	}
-	if status.RoutedSince = since; len(since) == 0 {
+	status.RoutedSince = since
+	if len(since) == 0 {
 		status.RoutedSince = nil
 	}
+}
+
+func claimsOf(spec *socialweb.InfraSpec) (claims []string) {
+	for _, r := range spec.Routes {
+		claims = append(claims, r.Host)
+	}
+	for _, r := range spec.TCPRoutes {
+		claims = append(claims, tcproute.Key(r.Listen))
+	}
+	return claims
 }

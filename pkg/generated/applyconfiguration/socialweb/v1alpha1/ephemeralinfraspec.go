@@ -154,6 +154,19 @@ func (b *EphemeralInfraSpecApplyConfiguration) WithApprovals(values ...*Contract
 	return b
 }
 
+// WithTCPRoutes adds the given value to the TCPRoutes field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the TCPRoutes field.
+func (b *EphemeralInfraSpecApplyConfiguration) WithTCPRoutes(values ...*TCPRouteApplyConfiguration) *EphemeralInfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithTCPRoutes")
+		}
+		b.InfraSpecApplyConfiguration.TCPRoutes = append(b.InfraSpecApplyConfiguration.TCPRoutes, *values[i])
+	}
+	return b
+}
+
 // WithTTLSeconds sets the TTLSeconds field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the TTLSeconds field is set to the value of the last call.

@@ -201,6 +201,19 @@ func (b *EphemeralInfraStatusApplyConfiguration) WithRoutedSince(entries map[str
 	return b
 }
 
+// WithTCPRoutes adds the given value to the TCPRoutes field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the TCPRoutes field.
+func (b *EphemeralInfraStatusApplyConfiguration) WithTCPRoutes(values ...*TCPRouteStatusApplyConfiguration) *EphemeralInfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithTCPRoutes")
+		}
+		b.InfraStatusApplyConfiguration.TCPRoutes = append(b.InfraStatusApplyConfiguration.TCPRoutes, *values[i])
+	}
+	return b
+}
+
 // WithExpiresAt sets the ExpiresAt field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the ExpiresAt field is set to the value of the last call.

@@ -47,6 +47,10 @@ type InfraSpecApplyConfiguration struct {
 	// approvals records who may receive new SSH keys, connections and Secrets. The server maintains it, so
 	// omit it from your manifests. This field is never published.
 	Approvals []ContractApprovalApplyConfiguration `json:"approvals,omitempty"`
+	// tcpRoutes opens up to 32 TCP ports of the gateway to everyone, for services that do not speak HTTP.
+	// To change them, you need the same permission as for a route. This field is never published, and a
+	// change does not affect the guests.
+	TCPRoutes []TCPRouteApplyConfiguration `json:"tcpRoutes,omitempty"`
 }
 
 // InfraSpecApplyConfiguration constructs a declarative configuration of the InfraSpec type for use with
@@ -174,6 +178,19 @@ func (b *InfraSpecApplyConfiguration) WithApprovals(values ...*ContractApprovalA
 			panic("nil value passed to WithApprovals")
 		}
 		b.Approvals = append(b.Approvals, *values[i])
+	}
+	return b
+}
+
+// WithTCPRoutes adds the given value to the TCPRoutes field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the TCPRoutes field.
+func (b *InfraSpecApplyConfiguration) WithTCPRoutes(values ...*TCPRouteApplyConfiguration) *InfraSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithTCPRoutes")
+		}
+		b.TCPRoutes = append(b.TCPRoutes, *values[i])
 	}
 	return b
 }

@@ -50,9 +50,12 @@ type InfraStatusApplyConfiguration struct {
 	Losses []GuestLossApplyConfiguration `json:"losses,omitempty"`
 	// refusedAction is the controller's action that the condition ContractsAdmitted describes. Not published.
 	RefusedAction *string `json:"refusedAction,omitempty"`
-	// routedSince maps the host of each route to the time at which the deployment gained it. A route
-	// without an entry is older than all routes that have one. Only the server writes this field. Not published.
+	// routedSince maps the host of each route to the time at which the deployment gained it. The key of
+	// a TCP route is its port, as in "TCP/2222". A route without an entry is older than all routes that have one.
+	// Only the server writes this field. Not published.
 	RoutedSince map[string]metav1.MicroTime `json:"routedSince,omitempty"`
+	// tcpRoutes says for each entry of spec.tcpRoutes whether the gateway listens at its port. Not published.
+	TCPRoutes []TCPRouteStatusApplyConfiguration `json:"tcpRoutes,omitempty"`
 }
 
 // InfraStatusApplyConfiguration constructs a declarative configuration of the InfraStatus type for use with
@@ -229,6 +232,19 @@ func (b *InfraStatusApplyConfiguration) WithRoutedSince(entries map[string]metav
 	}
 	for k, v := range entries {
 		b.RoutedSince[k] = v
+	}
+	return b
+}
+
+// WithTCPRoutes adds the given value to the TCPRoutes field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the TCPRoutes field.
+func (b *InfraStatusApplyConfiguration) WithTCPRoutes(values ...*TCPRouteStatusApplyConfiguration) *InfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithTCPRoutes")
+		}
+		b.TCPRoutes = append(b.TCPRoutes, *values[i])
 	}
 	return b
 }
