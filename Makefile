@@ -406,7 +406,7 @@ e2e-oldest-kubernetes: $(OLDEST_KUBE)/bin/kube-apiserver ## Run e2e-control-plan
 
 .PHONY: e2e-webapps
 e2e-webapps: needs-test needs-webapps $(BROWSER) $(WEBAPPS) $(VITE) ## Compare the gateway with Caddy alone, and use code-server, JupyterLab, Vite and git behind both (requires micromamba)
-	$(E2E_TEST) -p 1 -run '^Test(SameAsCaddyAlone|Applications|GuestWithDataFromCreateToUndelete)$$' ./internal/gateway ./test/webapps ./test/console
+	$(E2E_TEST) -p 1 -run '^Test(SameAsCaddyAlone|ChromiumUploadsAndLoadsAGallery|Applications|GuestWithDataFromCreateToUndelete)$$' ./internal/gateway ./test/webapps ./test/console
 
 .PHONY: e2e-tools
 e2e-tools: needs-test needs-tools user-namespaces ## Reach guests with rsync and Ansible after `kubectl infra ssh-config`

@@ -1,6 +1,7 @@
 // Package gateway serves the routes of deployments. It finds a request's route by its Host header,
 // checks the token of a private route, and forwards the request over SSH to a port on the guest's
 // loopback interface. Either a proxy in front of the gateway terminates TLS, or the gateway has [Public] listeners.
+// The gateway also opens the ports of TCP routes, and forwards their connections in the same way.
 //
 // The gateway only reads the API, except to request SSH certificates, so every replica can run one. It
 // serves the default workspace.
@@ -25,6 +26,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/guestlogin"
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	"socialweb.computer/infra-apiserver/internal/gateway/tcpports"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
@@ -32,7 +34,7 @@ import (
 )
 
 const (
-	// sweepInterval is how often the open streams are checked for expired links.
+	// sweepInterval is how often the open streams are checked for expired links, and how often a taken port is tried again.
 	sweepInterval = time.Second
 	// drainTimeout is the time in which a request can finish in a guest that is being replaced.
 	drainTimeout = 10 * time.Second
@@ -59,6 +61,8 @@ type Config struct {
 	Limits Limits
 	// Public, if set, makes the gateway serve HTTPS itself.
 	Public *Public
+	// Ports opens the ports of TCP routes. If it is nil, none is allowed.
+	Ports *tcpports.Ports
 }
 
 type loginFunc func(context.Context, *v1alpha1.ComputeContract) (*client.Client, error)
@@ -71,6 +75,7 @@ type Gateway struct {
 	trusted   proxy.Trusted
 	limits    Limits
 	public    *Public
+	ports     *tcpports.Ports
 	login     loginFunc
 	clock     clock.PassiveClock
 	// Tests replace these durations.
@@ -105,7 +110,7 @@ func New(c Config) (*Gateway, error) {
 	}
 	login := guestlogin.Login{Contracts: contracts, Dialer: pdsnet.NewDialer(c.AllowPrivate)}
 	g, err := newGateway(deploymentSource, contractSource, login.Dial, trusted, cmp.Or(c.Limits, DefaultLimits()))
-	g.public = c.Public
+	g.public, g.ports = c.Public, cmp.Or(c.Ports, g.ports)
 	return g, err
 }
 
@@ -122,7 +127,7 @@ func newGateway(deploymentSource, contractSource versioned.Interface, login logi
 		factories: []framework.InformerFactory{deployments, contracts}, runner: framework.NewRunner[key]("infra_gateway", 1, clock.RealClock{}),
 		trusted: trusted, login: login, clock: clock.RealClock{}, streams: map[*stream]*list.Element{}, guests: map[guestKey]*guest{},
 		limits: limits, loginTimeout: proxy.ConnectTimeout, turnLength: turnLength, holdTimeout: holdTimeout, drainTimeout: drainTimeout,
-		settleTime: settleTime, quietTime: quietTime, services: map[serviceKey]*service{},
+		settleTime: settleTime, quietTime: quietTime, services: map[serviceKey]*service{}, ports: &tcpports.Ports{},
 	}
 	g.lobby = g.newGuest(context.Background(), &v1alpha1.ComputeContract{})
 	var errs []error
@@ -141,7 +146,8 @@ func (g *Gateway) Run(ctx context.Context, listener net.Listener) error {
 	defer stop()
 	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
 	server := proxy.NewServer(requests, g)
-	server.BufferMiB, server.StallTimeout = g.limits.BufferMiB, g.limits.StallTimeout
+	server.SetBudget(g.limits.BufferMiB)
+	server.StallTimeout = g.limits.StallTimeout
 	var served errgroup.Group
 	servePrivate := func() error {
 		select { // After a restart, a visitor waits in the listener's backlog instead of getting an error.
@@ -160,7 +166,14 @@ func (g *Gateway) Run(ctx context.Context, listener net.Listener) error {
 			return nil
 		})
 	}
-	loop := &framework.Loop[key]{Factories: g.factories, Reconcile: g.sweep}
+	forwardTCP := func(listen int32, client net.Conn) { g.forwardTCP(requests, server, listen, client) }
+	loop := &framework.Loop[key]{Factories: g.factories, Reconcile: func(ctx context.Context, _ key) (requeueAt time.Time, _ error) {
+		portIsTaken := g.ports.Reconcile(ctx, g.routes.portClaims(), forwardTCP)
+		if isBusy := g.sweep(); isBusy || portIsTaken {
+			requeueAt = time.Now().Add(sweepInterval)
+		}
+		return requeueAt, nil
+	}}
 	for _, informer := range g.routes.informers() {
 		loop.Watches = append(loop.Watches, framework.OnChange(informer, func(_, _ any) { g.runner.Queue.Add(key{}) }))
 	}
@@ -179,6 +192,7 @@ func (g *Gateway) Run(ctx context.Context, listener net.Listener) error {
 	g.lobby.close()
 	g.guests = nil
 	g.mu.Unlock()
+	g.ports.Close()
 	g.logins.Wait()
 	return errors.Join(err, served.Wait())
 }
@@ -258,8 +272,8 @@ func (g *Gateway) release(s *stream) {
 }
 
 // sweep closes each stream that would not be admitted now, and each connection to a guest that has lost
-// its routes. It reads only the caches, so an API outage closes nothing.
-func (g *Gateway) sweep(context.Context, key) (requeueAt time.Time, err error) {
+// its routes. It reads only the caches, so an API outage closes nothing. It reports whether anything remains open.
+func (g *Gateway) sweep() (isBusy bool) {
 	if g.public != nil {
 		g.public.Certificates.SetHosts(g.routes.hosts())
 	}
@@ -286,8 +300,5 @@ func (g *Gateway) sweep(context.Context, key) (requeueAt time.Time, err error) {
 			delete(g.guests, k)
 		}
 	}
-	if len(g.guests) > 0 || g.lobby.streams > 0 {
-		requeueAt = time.Now().Add(sweepInterval)
-	}
-	return requeueAt, nil
+	return len(g.guests) > 0 || g.lobby.streams > 0
 }

@@ -66,11 +66,15 @@ func (g *Gateway) forward(w http.ResponseWriter, r *http.Request, s *stream) *pr
 	defer g.release(s)
 	d := &delivery{gateway: g, ctx: r.Context(), stream: s, deadline: time.Now().Add(g.holdTimeout), harmless: proxy.Harmless(r)}
 	for {
+		if err := proxy.TakeSlot(r); err != nil { // Until then, the request does not count toward MaxRequests.
+			return causeOf(r.Context())
+		}
 		down, refusal := g.open(r.Context(), s)
 		switch {
 		case refusal != nil:
 			return refusal
 		case down != nil:
+			proxy.FreeSlot(r)
 			refusal, d.repeat = d.await(down), true
 		default:
 			refusal = g.send(w, r, d)
@@ -161,7 +165,7 @@ type visit struct {
 	hashes []string
 	// crossOrigin is true for a write or a WebSocket from another origin.
 	crossOrigin bool
-	// upgrade is true for a WebSocket.
+	// upgrade is true for a WebSocket, and for a connection of a TCP route.
 	upgrade bool
 }
 

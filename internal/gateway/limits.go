@@ -21,14 +21,26 @@ func DefaultLimits() Limits {
 	return Limits{MaxRequests: 4096, RouteConcurrency: 128, BufferMiB: proxy.DefaultBufferMiB, StallTimeout: proxy.DefaultStallTimeout}
 }
 
+// requestBytes is the most that an open request uses, apart from its headers and its share of BufferMiB.
+const requestBytes = 200 << 10
+
+// LimitsWithin returns the default limits, lowered so that the gateway holds at most some bytes of memory.
+func LimitsWithin(bytes int64) Limits {
+	l := DefaultLimits()
+	l.BufferMiB = min(l.BufferMiB, int(bytes>>20)*5/8)
+	l.MaxRequests = min(l.MaxRequests, int((bytes-int64(l.BufferMiB)<<20)/requestBytes))
+	return l
+}
+
 // AddFlags adds a flag for each limit.
 func (l *Limits) AddFlags(fs *pflag.FlagSet) {
 	fs.IntVar(&l.MaxRequests, "gateway-max-requests", l.MaxRequests,
-		"Maximum number of open requests to the gateway, including queued requests and WebSockets. Beyond it, the busiest route loses a request.")
+		"Maximum number of open requests to the gateway, including queued requests, WebSockets and the connections of TCP routes. Beyond it, the busiest route loses a request.")
 	fs.IntVar(&l.RouteConcurrency, "gateway-route-concurrency", l.RouteConcurrency,
 		"Number of new requests that the gateway forwards to one route at a time. Further requests wait in a queue.")
 	fs.IntVar(&l.BufferMiB, "gateway-buffer-mib", l.BufferMiB,
-		"Memory in MiB for transfers that are blocked. Each counts as up to 2 MiB. Beyond it, the gateway resets the one that has waited longest.")
+		"Memory in MiB for transfers that are blocked. Each counts as up to 2 MiB. Beyond it, the gateway resets a transfer of the connection that uses most. "+
+			"It also determines the upload window of HTTP/2.")
 	fs.DurationVar(&l.StallTimeout, "gateway-stall-timeout", l.StallTimeout,
 		"Time after which the gateway ends a transfer whose visitor has stopped sending or reading.")
 }

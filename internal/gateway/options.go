@@ -53,3 +53,9 @@ func Listen(ctx context.Context, address, setting string) (net.Listener, error) 
 	}
 	return listener, nil
 }
+
+// Host returns the part of Listen before its port. It is empty for all addresses.
+func (o Options) Host() string {
+	host, _, _ := net.SplitHostPort(o.Listen) // Validate reports the error.
+	return host
+}

@@ -8,7 +8,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	"socialweb.computer/infra-apiserver/internal/gateway/tcpports"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -41,7 +43,8 @@ func trim(o any) (any, error) {
 
 func trimDeployment(m *metav1.ObjectMeta, spec *v1alpha1.InfraSpec, status *v1alpha1.InfraStatus) {
 	m.Annotations, m.Labels = nil, nil
-	*spec, *status = v1alpha1.InfraSpec{Routes: spec.Routes}, v1alpha1.InfraStatus{Requests: status.Requests, Replacements: status.Replacements, RoutedSince: status.RoutedSince}
+	*spec = v1alpha1.InfraSpec{Routes: tcproute.AllRoutes(spec)}
+	*status = v1alpha1.InfraStatus{Requests: status.Requests, Replacements: status.Replacements, RoutedSince: status.RoutedSince}
 }
 
 func deploymentOf(o any) *lifecycle.Deployment {
@@ -132,7 +135,34 @@ func (r routes) named(name string) (found []*v1alpha1.ComputeContract) {
 	return found
 }
 
-// hosts returns the hosts of all routes. It can repeat a host.
-func (r routes) hosts() []string {
+// names returns the hosts of all routes and the keys of all TCP routes. It can repeat a name.
+func (r routes) names() []string {
 	return append(r.infras.GetIndexer().ListIndexFuncValues(indexName), r.ephemeral.GetIndexer().ListIndexFuncValues(indexName)...)
+}
+
+// hosts returns the names that require a certificate.
+func (r routes) hosts() []string {
+	return slices.DeleteFunc(r.names(), func(name string) bool {
+		_, isKey := tcproute.Listen(name)
+		return isKey
+	})
+}
+
+// portClaims returns the ports that TCP routes ask for. Without any, it omits the targets.
+func (r routes) portClaims() (claims tcpports.Claims) {
+	names := r.names()
+	for _, name := range names {
+		if listen, isKey := tcproute.Listen(name); isKey {
+			claims.Listen = append(claims.Listen, listen)
+		}
+	}
+	if len(claims.Listen) == 0 {
+		return claims
+	}
+	for _, name := range names {
+		if _, route, refusal := r.find(name); refusal == nil {
+			claims.Targets = append(claims.Targets, route.Port)
+		}
+	}
+	return claims
 }

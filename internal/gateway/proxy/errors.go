@@ -23,7 +23,7 @@ var (
 	errStalled      = &Error{http.StatusRequestTimeout, "The upload has stalled. Send the request again."}
 	errLargeHeaders = &Error{http.StatusBadGateway, "The headers of the service's response exceed 64 KiB. If the service is yours, make it send smaller headers."}
 	errProtocol     = &Error{http.StatusBadGateway, "The service did not answer with valid HTTP/1.1, which is the only protocol that reaches a guest at this address. " +
-		"gRPC and other protocols require a port that the contract declares."}
+		"gRPC and other protocols require a TCP port, which kubectl infra expose --tcp opens."}
 )
 
 func (e *Error) Error() string { return e.Message }

@@ -48,6 +48,7 @@ func (b *readAhead) fill() {
 		n, err := b.source.Read(chunk)
 		more = b.add(chunk[:n], err)
 	}
+	b.stream.freeSlot() // Nothing remains in the SSH window.
 }
 
 // add stores the result of a read, waits for room, and reports whether to read more.
@@ -58,7 +59,9 @@ func (b *readAhead) add(data []byte, err error) bool {
 	b.err = cmp.Or(b.err, err)
 	b.changed.Broadcast()
 	for b.buffer.Len() > readAheadBytes-maxFrameBytes && b.err == nil {
-		finish := b.stream.socket.server.watch(b.stream, windowBytes-readAheadBytes, never, b.stream.reset)
+		window := b.stream.transfer(windowBytes - readAheadBytes)
+		window.backlog = true
+		finish := b.stream.socket.server.watch(window, never, b.stream.reset)
 		b.changed.Wait()
 		finish()
 	}

@@ -15,7 +15,7 @@ import (
 const (
 	// WindowMiB is the data that one SSH channel buffers while its visitor does not read.
 	WindowMiB = 2
-	// DefaultBufferMiB is the default of Server.BufferMiB.
+	// DefaultBufferMiB is the budget of a new Server.
 	DefaultBufferMiB = 512
 	// DefaultStallTimeout is long, because a slow but steady reader can block a write for minutes.
 	DefaultStallTimeout = 5 * time.Minute
@@ -27,34 +27,30 @@ const (
 // Server is an HTTP server that bounds the memory that slow visitors hold. Set its fields before you call Serve.
 type Server struct {
 	*http.Server
-	// BufferMiB is the budget to which each blocked transfer charges up to WindowMiB. Beyond the budget, the
-	// server resets the transfer that has been blocked longest.
-	BufferMiB int
 	// StallTimeout is the time after which the server resets a blocked write.
 	StallTimeout time.Duration
 	// MaxWaiting limits the connections that are idle, or still send their handshake or their headers. Beyond the
 	// limit, the server closes the one that has waited longest. It separately limits the blocked transfers.
 	MaxWaiting int
 
-	mu      sync.Mutex
-	blocked list.List // of *charge, the longest blocked first
-	charged int64     // the sum of their bytes
-	waiting list.List // of visitorConn, the longest waiting first
-	entries map[net.Conn]*list.Element
+	bufferMiB int
+
+	mu        sync.Mutex
+	heldSlots int64     // of all HTTP/2 connections
+	blocked   list.List // of *charge, the longest blocked first
+	charged   int64     // the sum of their bytes
+	waiting   list.List // of visitorConn, the longest waiting first
+	entries   map[net.Conn]*list.Element
 }
 
 // NewServer returns a server with the limits for a handler that calls [Proxy.Serve]. Canceling ctx
 // ends all requests, including WebSockets, which [http.Server.Close] leaves open.
 func NewServer(ctx context.Context, handler http.Handler) *Server {
-	s := &Server{BufferMiB: DefaultBufferMiB, StallTimeout: DefaultStallTimeout, MaxWaiting: defaultMaxWaiting, entries: map[net.Conn]*list.Element{}}
+	s := &Server{StallTimeout: DefaultStallTimeout, MaxWaiting: defaultMaxWaiting, entries: map[net.Conn]*list.Element{}}
 	s.Server = &http.Server{
 		ConnState: s.track,
 		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
 			return context.WithValue(ctx, socketKey{}, socketOf(conn))
-		},
-		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes,
-			MaxReceiveBufferPerStream: uploadWindow, MaxReceiveBufferPerConnection: 3 * uploadWindow,
 		},
 		Handler: s.chargeStreams(handler), BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: discard,
 		// net/http allows 4 KiB more than MaxHeaderBytes.
@@ -64,7 +60,21 @@ func NewServer(ctx context.Context, handler http.Handler) *Server {
 		// A proxy in front must close its idle connections first. Caddy does so after two minutes.
 		IdleTimeout: 2 * idleTimeout,
 	}
+	s.SetBudget(DefaultBufferMiB)
 	return s
+}
+
+// SetBudget sets the memory to which each blocked transfer charges up to WindowMiB. Beyond it, the server resets a transfer
+// of the connection that uses most. Call it before Serve.
+func (s *Server) SetBudget(bufferMiB int) {
+	s.bufferMiB = bufferMiB
+	window := int(min(max(s.connectionBytes()/maxStreams, minUploadWindow), maxUploadWindow))
+	s.HTTP2 = &http.HTTP2Config{
+		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes, MaxReceiveBufferPerStream: window,
+		// With less, the uploads that wait could leave no window to the one that the service reads. Go documents a limit
+		// of 4 MiB, but does not enforce it. TestUploadsThatWaitLeaveRoomForOneMore notices if that changes.
+		MaxReceiveBufferPerConnection: maxStreams * window,
+	}
 }
 
 // Serve is like [http.Server.Serve].
@@ -123,6 +133,7 @@ type visitorConn struct {
 	multiplexed atomic.Bool
 	// writing is true during a write.
 	writing atomic.Bool
+	slots
 }
 
 func (c *visitorConn) Write(p []byte) (int, error) {
@@ -130,7 +141,7 @@ func (c *visitorConn) Write(p []byte) (int, error) {
 	if c.multiplexed.Load() {
 		bytes = multiplexedBytes
 	}
-	defer c.server.watch(c, bytes, c.server.StallTimeout, func(<-chan struct{}) { c.reset() })()
+	defer c.server.watch(transfer{socket: c, bytes: bytes}, c.server.StallTimeout, func(<-chan struct{}) { c.reset() })()
 	c.writing.Store(true)
 	defer c.writing.Store(false)
 	return c.Conn.Write(p)

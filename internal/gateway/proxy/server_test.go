@@ -19,7 +19,7 @@ import (
 func TestLongestBlockedWriteIsReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewServer(t.Context(), nil)
-		s.BufferMiB = 3 * WindowMiB
+		s.SetBudget(3 * WindowMiB)
 		var visitors []net.Conn
 		for range 3 {
 			ours, theirs := net.Pipe()

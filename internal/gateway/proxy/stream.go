@@ -5,15 +5,16 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 )
 
 // These are the limits of HTTP/2.
 const (
-	maxStreams, maxFrameBytes = 250, 16 << 10
-	// uploadWindow is how much of a request's body the server buffers.
-	uploadWindow = 1 << 20
+	maxStreams, maxFrameBytes = 128, 16 << 10
+	// The server buffers one window of a request's body. A client may send the minimum before it knows the server's settings.
+	minUploadWindow, maxUploadWindow = 64 << 10, 1 << 20
 	// multiplexedBytes is the charge for a blocked socket, apart from its streams.
 	multiplexedBytes = 256 << 10
 	// resetGrace is how long the reset of a stream may wait for a blocked socket.
@@ -31,6 +32,12 @@ type stream struct {
 	// remaining is the length of the body that is not written yet. If the length is unknown, readsAhead is true instead.
 	remaining  int64
 	readsAhead bool
+	slot
+}
+
+// transfer describes some bytes that the stream holds.
+func (s *stream) transfer(bytes int64) transfer {
+	return transfer{socket: s.socket, stream: s, bytes: bytes}
 }
 
 // chargeStreams applies the budget to the HTTP/2 requests of a handler.
@@ -42,6 +49,7 @@ func (s *Server) chargeStreams(handler http.Handler) http.HandlerFunc {
 		}
 		response := &stream{ResponseWriter: w, socket: r.Context().Value(socketKey{}).(*visitorConn)}
 		response.socket.multiplexed.Store(true)
+		defer response.freeSlot()
 		r = r.WithContext(context.WithValue(r.Context(), streamKey{}, response))
 		if r.ContentLength != 0 {
 			_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // The server's deadline would destroy the body of a held request.
@@ -63,15 +71,20 @@ func (s *stream) expect(response *http.Response) {
 	default:
 		s.remaining = response.ContentLength
 	}
+	isSmall := !s.readsAhead && s.remaining <= readAheadBytes
+	if isSmall || strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") {
+		s.freeSlot()
+	}
 }
 
 // watchWrite watches a write of some bytes. Behind it, the guest can fill an SSH window with the rest of the body.
 func (s *stream) watchWrite(length int) (finish func()) {
-	bytes := min(max(s.remaining, int64(length)), windowBytes)
+	t := s.transfer(min(max(s.remaining, int64(length)), windowBytes))
 	if s.readsAhead {
-		bytes = readAheadBytes
+		t.bytes = readAheadBytes
 	}
-	return s.socket.server.watch(s, bytes, s.socket.server.StallTimeout, s.reset)
+	t.backlog = t.bytes > readAheadBytes
+	return s.socket.server.watch(t, s.socket.server.StallTimeout, s.reset)
 }
 
 func (s *stream) Write(p []byte) (int, error) {
@@ -140,6 +153,8 @@ func (b *unreadBody) update(read int64, waits bool) {
 	}
 	b.finish, b.remaining = nil, max(0, b.remaining-read)
 	if waits && b.remaining > 0 {
-		b.finish = b.stream.socket.server.watch(b.stream, min(b.remaining, uploadWindow), never, b.stream.reset)
+		server := b.stream.socket.server
+		buffered := min(b.remaining, int64(server.HTTP2.MaxReceiveBufferPerStream))
+		b.finish = server.watch(b.stream.transfer(buffered), never, b.stream.reset)
 	}
 }

@@ -59,6 +59,9 @@ func (c deafConn) Read(p []byte) (int, error) {
 // serveBytes answers /N with N bytes more than it has received. They have a length unless the query is "chunked". The
 // query "held" delays a request. It replaces ReverseProxy, whose mutex would stop the time of synctest.
 func serveBytes(w http.ResponseWriter, r *http.Request) {
+	if TakeSlot(r) != nil {
+		return
+	}
 	if r.URL.RawQuery == "held" {
 		time.Sleep(3 * ConnectTimeout)
 	}
@@ -74,16 +77,20 @@ func serveBytes(w http.ResponseWriter, r *http.Request) {
 }
 
 // inBubble has a budget for two windows. The visitor buffers window bytes of each response.
-func inBubble(t *testing.T, window int, test func(*bubble)) {
+func inBubble(t *testing.T, window int, test func(*bubble)) { withBudget(t, 6, window, test) }
+
+func withBudget(t *testing.T, budget, window int, test func(*bubble)) {
 	synctest.Test(t, func(t *testing.T) {
 		b, front := &bubble{T: t, server: NewServer(t.Context(), http.HandlerFunc(serveBytes))}, make(pipes)
-		b.server.BufferMiB, b.server.Protocols = 6, new(http.Protocols)
+		b.server.SetBudget(budget)
+		b.server.Protocols = new(http.Protocols)
 		b.server.Protocols.SetUnencryptedHTTP2(true)
 		go b.server.Serve(front) //nolint:errcheck // it ends with Close
 		t.Cleanup(func() {
 			_ = b.server.Close()
 			time.Sleep(time.Minute)
 			require.Zero(t, b.charged())
+			require.Zero(t, b.heldSlots())
 		})
 		var err error
 		b.visitor, err = (&http.Transport{
@@ -102,8 +109,20 @@ func (b *bubble) charged() int64 {
 	return b.server.charged
 }
 
+func (b *bubble) heldSlots() int64 {
+	b.server.mu.Lock()
+	defer b.server.mu.Unlock()
+	return b.server.heldSlots
+}
+
 // start sends a request, and lets a second pass. The returned function reads the response, and returns its length or -1.
 func (b *bubble) start(target string, upload int) (read func() int) {
+	defer time.Sleep(time.Second)
+	return b.send(target, upload)
+}
+
+// send is like start, and lets no time pass.
+func (b *bubble) send(target string, upload int) (read func() int) {
 	request, err := http.NewRequestWithContext(b.Context(), http.MethodPost, "http://app"+target, bytes.NewReader(make([]byte, upload)))
 	require.NoError(b, err)
 	answer := make(chan io.Reader, 1)
@@ -114,7 +133,7 @@ func (b *bubble) start(target string, upload int) (read func() int) {
 			answer <- iotest.ErrReader(err)
 		}
 	}()
-	time.Sleep(time.Second)
+	synctest.Wait()
 	return func() int {
 		if n, err := io.Copy(io.Discard, <-answer); err == nil {
 			return int(n)
@@ -185,20 +204,7 @@ func TestASlowResetSparesASocketThatIsNotBlocked(t *testing.T) {
 func TestAHeldUploadIsChargedAndKeepsItsBody(t *testing.T) {
 	inBubble(t, 64<<10, func(b *bubble) {
 		large, small := b.start("/0?held", 3000000), b.start("/0?held", 100)
-		require.EqualValues(b, uploadWindow+100, b.charged())
+		require.EqualValues(b, minUploadWindow+100, b.charged())
 		require.Equal(b, []int{3000000, 100}, []int{large(), small()})
 	})
-}
-
-// Two downloads block at the same time, so the charges for their writes and for their windows alternate.
-func TestTheBudgetEvictsOnlyAsManyStreamsAsNecessary(t *testing.T) {
-	s := NewServer(t.Context(), nil)
-	s.BufferMiB = 2 * WindowMiB
-	first, second := &stream{}, &stream{}
-	for _, bytes := range []int64{readAheadBytes, windowBytes - readAheadBytes} {
-		s.charge(&charge{first, bytes, make(chan struct{})})
-		s.charge(&charge{second, bytes, make(chan struct{})})
-	}
-	require.Empty(t, s.chargesOf(first))
-	require.Len(t, s.chargesOf(second), 2)
 }

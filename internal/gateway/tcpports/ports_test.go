@@ -1,0 +1,66 @@
+package tcpports
+
+import (
+	"net"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
+)
+
+func hangUp(_ int32, conn net.Conn) { _ = conn.Close() }
+
+func TestOnlyAllowedPortsOpen(t *testing.T) {
+	reserved := []Range{Only(7480), {20000, 29999}}
+	for message, c := range map[string]struct {
+		ports  *Ports
+		listen int32
+	}{
+		"--gateway-tcp-ports":         {&Ports{}, 2222},
+		"only the ports 1024-65535":   {&Ports{Allowed: []Range{Unprivileged}}, 1023},
+		"use the ports 7480, 20000-2": {&Ports{Allowed: []Range{Unprivileged}, Reserved: reserved}, 29999},
+		"local guests share":          {&Ports{Allowed: []Range{Unprivileged}, LocalGuests: true}, 2222},
+	} {
+		retry := c.ports.Reconcile(t.Context(), Claims{Listen: []int32{c.listen}, Targets: []int32{2222}}, hangUp)
+		require.False(t, retry)
+		status, _ := c.ports.Status(c.listen)
+		require.NotEqual(t, tcproute.ReasonListening, status.Reason)
+		require.Contains(t, status.Message, message)
+	}
+}
+
+func TestATakenPortOpensWhenItIsFree(t *testing.T) {
+	other, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	listen := int32(other.Addr().(*net.TCPAddr).Port)
+	claims := Claims{Listen: []int32{listen, listen}}
+	p := &Ports{Address: "127.0.0.1", Allowed: []Range{Unprivileged}, Caveat: "only here"}
+	defer p.Close()
+	require.True(t, p.Reconcile(t.Context(), claims, hangUp))
+	status, _ := p.Status(listen)
+	require.Equal(t, tcproute.ReasonTaken, status.Reason)
+
+	require.NoError(t, other.Close())
+	for range 2 {
+		require.False(t, p.Reconcile(t.Context(), claims, hangUp))
+		status, _ = p.Status(listen)
+		require.Equal(t, []string{tcproute.ReasonListening, "127.0.0.1", "only here"}, []string{status.Reason, status.Address, status.Message})
+	}
+
+	p.Reconcile(t.Context(), Claims{}, hangUp)
+	_, known := p.Status(listen)
+	require.False(t, known)
+	_, err = net.Dial("tcp", other.Addr().String())
+	require.Error(t, err)
+}
+
+func TestParseRanges(t *testing.T) {
+	ranges, err := ParseRanges([]string{"22", " 30000 - 30010"})
+	require.NoError(t, err)
+	require.Equal(t, []Range{Only(22), {30000, 30010}}, ranges)
+	for _, entry := range []string{"", "0", "65536", "2-1", "1-", "ssh", "1-2-3"} {
+		_, err := ParseRanges([]string{entry})
+		require.ErrorContains(t, err, "must be a port", entry)
+	}
+}
