@@ -8,6 +8,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/gateway/certificates"
+	"socialweb.computer/infra-apiserver/internal/gateway/tcpports"
 	"socialweb.computer/infra-apiserver/internal/relay"
 )
 
@@ -19,6 +20,8 @@ type Gateway struct {
 	TrustedProxies []string
 	// Limits defaults to gateway.DefaultLimits.
 	Limits gateway.Limits
+	// Ports opens the ports of TCP routes. It is required.
+	Ports *tcpports.Ports
 	// Relay, if set, forwards a relay's loopback port to Listener.
 	Relay *relay.Tunnel
 	// RelayChanged is called after the result of Relay.Err changes. It is required with Relay.
@@ -50,7 +53,7 @@ func startGateway(ctx context.Context, running *runGroup, server *rest.Config, c
 		})
 	}
 	g, err := gateway.New(gateway.Config{
-		Public: public, Server: server, TrustedProxies: c.Gateway.TrustedProxies, Limits: c.Gateway.Limits,
+		Public: public, Server: server, TrustedProxies: c.Gateway.TrustedProxies, Limits: c.Gateway.Limits, Ports: c.Gateway.Ports,
 		AllowPrivate: c.Controllers.Network.AllowPrivate || rules != nil && rules.AllowPrivate,
 	})
 	if err != nil {

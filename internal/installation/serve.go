@@ -27,7 +27,7 @@ type Components struct {
 	// Apply, if set, creates or updates other API objects before the controllers start.
 	Apply func(ctx context.Context, server *rest.Config) error
 	// Controllers configures the controllers. The API server also uses Controllers.Network. Serve
-	// fills in the fields Server, Workspaces, Secrets and Backups.Dir.
+	// fills in the fields Server, Workspaces, Secrets, GatewayPorts and Backups.Dir.
 	Controllers manager.Config
 	// Gateway, if set, serves the routes of deployments.
 	Gateway *Gateway
@@ -138,6 +138,9 @@ func (in *Installation) startControllers(ctx context.Context, running *runGroup,
 	config := c.Controllers
 	config.Server, config.Workspaces = server, true
 	config.Secrets = in.secrets
+	if c.Gateway != nil {
+		config.GatewayPorts = c.Gateway.Ports
+	}
 	if config.Requester != nil {
 		config.Backups.Dir = in.backupDir(ctx)
 	}

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -31,6 +32,12 @@ func (d *Deployment) routePorts(contract string) string {
 	for _, route := range d.Spec.Routes {
 		if route.Contract == contract {
 			ports = append(ports, strconv.Itoa(int(route.Port)))
+		}
+	}
+	for _, route := range d.Spec.TCPRoutes {
+		port := strconv.Itoa(int(route.Port))
+		if route.Contract == contract && !slices.Contains(ports, port) {
+			ports = append(ports, port+annotation.TCPSuffix)
 		}
 	}
 	slices.Sort(ports)

@@ -26,14 +26,15 @@ const (
 
 // Reasons that no condition has.
 const (
-	ReasonGuestLost  = "GuestLost"
-	ReasonGuestEnded = "GuestEnded"
-	ReasonDataShrank = "DataShrank"
-	ReasonNoGuest    = "NoGuest"
-	ReasonNotApplied = "ChangeNotApplied"
-	ReasonSlow       = "OperationOverdue"
-	ReasonHostTaken  = "HostTaken"
-	ReasonUnreadable = "Unreadable"
+	ReasonGuestLost   = "GuestLost"
+	ReasonGuestEnded  = "GuestEnded"
+	ReasonDataShrank  = "DataShrank"
+	ReasonNoGuest     = "NoGuest"
+	ReasonNotApplied  = "ChangeNotApplied"
+	ReasonSlow        = "OperationOverdue"
+	ReasonHostTaken   = "HostTaken"
+	ReasonUnreadable  = "Unreadable"
+	ReasonPortPending = "PortPending"
 
 	ReasonCertificateMissing  = "CertificateMissing"
 	ReasonCertificateExpiring = "CertificateExpiring"

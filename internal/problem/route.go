@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -63,12 +64,13 @@ func (w *Workspace) ofCertificates(d *view.Deployment, s Subject, now time.Time)
 	return problems
 }
 
-// RouteFaults describes the faults of a route that its deployment does not show.
+// RouteFaults describes the faults of a route that its deployment does not show. It also accepts the result of tcproute.AsRoute.
 func (w *Workspace) RouteFaults(d *view.Deployment, r v1alpha1.Route) (faults []string) {
+	_, isTCP := tcproute.Listen(r.Host)
 	if w.Unread[view.AtprotoRepos] != nil || w.Unread[view.ComputeContracts] != nil {
 		faults = append(faults, "the state of the certificate or the port is unknown: see kubectl infra status")
 	}
-	if view.CertificateFailure(w.Repos, r.Host) != nil {
+	if !isTCP && view.CertificateFailure(w.Repos, r.Host) != nil {
 		faults = append(faults, "the certificate is missing or expires soon: see kubectl infra status")
 	}
 	for _, g := range d.Guests(w.Contracts) {
@@ -76,7 +78,7 @@ func (w *Workspace) RouteFaults(d *view.Deployment, r v1alpha1.Route) (faults []
 		case closed == nil || g.Contract != r.Contract:
 		case len(g.Current.Status.ClosedPorts)+len(g.Current.Status.TLSOnlyPorts) == 0: // An earlier release lists no ports.
 			faults = append(faults, printable.Line(closed.Message))
-		case slices.Contains(g.Current.Status.TLSOnlyPorts, r.Port):
+		case !isTCP && slices.Contains(g.Current.Status.TLSOnlyPorts, r.Port):
 			faults = append(faults, fmt.Sprintf("port %d speaks only TLS, but the gateway sends plain HTTP", r.Port))
 		case slices.Contains(g.Current.Status.ClosedPorts, r.Port):
 			faults = append(faults, fmt.Sprintf("nothing listens at port %d on the guest's loopback interface", r.Port))

@@ -36,7 +36,7 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 		"kcp.enabled":          true, "kcp.secretName": "other-kcp", "kcp.shardAllowedNames": []any{"shard-*", "root"},
 		"kcp.credentialsNamespace": "other-accounts", "kcp.sniCertificate": true,
 		"notify.secretName": "other-notify", "notify.format": "json", "notify.pingSecretName": "other-ping",
-		"gateway.enabled": true, "gateway.trustedProxies": []any{"10.7.0.0/16"},
+		"gateway.enabled": true, "gateway.trustedProxies": []any{"10.7.0.0/16"}, "gateway.tcpPorts": []any{2222},
 		"gateway.maxRequests": 77, "gateway.routeConcurrency": 7, "gateway.bufferMiB": 78, "gateway.stallTimeout": "79s",
 	}
 	content, err := os.ReadFile(filepath.Join(deployed, chartDir, "values.yaml"))
@@ -71,6 +71,9 @@ func TestEveryValueChangesTheOutput(t *testing.T) {
 			}
 			if name == "gateway.trustedProxies" {
 				value = "--gateway-trusted-proxies=10.7.0.0/16"
+			}
+			if name == "gateway.tcpPorts" {
+				value = "--gateway-tcp-ports=2222"
 			}
 			if name == "kcp.shardAllowedNames" {
 				value = "--kcp-shard-allowed-names=shard-*,root"

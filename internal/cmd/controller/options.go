@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -16,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
 	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/gateway"
+	"socialweb.computer/infra-apiserver/internal/gateway/tcpports"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
 	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
@@ -64,6 +66,8 @@ type Options struct {
 	HealthAddress string
 	// Gateway configures the gateway, which is disabled if its address is empty.
 	Gateway gateway.Options
+	// GatewayTCPPorts has the ports and the ranges that TCP routes may open.
+	GatewayTCPPorts []string
 	// Notify says where the leader reports problems.
 	Notify notifier.Receivers
 	// NotifyTest asks the command to call SendTest instead of Run.
@@ -132,6 +136,8 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"deployments over HTTP. A proxy in front must terminate TLS. If empty, routes are not served.")
 	fs.StringSliceVar(&o.Gateway.TrustedProxies, "gateway-trusted-proxies", o.Gateway.TrustedProxies,
 		"IP addresses and networks (CIDR) of the proxies whose X-Forwarded-* headers the gateway accepts.")
+	fs.StringSliceVar(&o.GatewayTCPPorts, "gateway-tcp-ports", o.GatewayTCPPorts,
+		"Ports and ranges, such as 2222,30000-30010, that TCP routes may open at the address of --gateway-listen. By default, they may open none.")
 	o.Gateway.Limits.AddFlags(fs)
 	fs.StringVar(&o.Notify.URLFile, "notify-url-file", o.Notify.URLFile, "Absolute path of a file with a URL. The leader sends a POST to "+
 		"that URL when a problem of the default workspace appears, daily while it lasts, and when it ends.")
@@ -145,6 +151,9 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 // Validate returns all errors in the options.
 func (o *Options) Validate() error {
 	errs := append(o.validateControllers(), o.validateNotify(), o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"), o.Gateway.Limits.ValidateFlags())
+	if _, err := o.tcpPorts(); err != nil {
+		errs = append(errs, err)
+	}
 	if o.Workers < 1 {
 		errs = append(errs, fmt.Errorf("--concurrent-syncs %d: must be 1 or more", o.Workers))
 	}
@@ -171,4 +180,16 @@ func (o *Options) Validate() error {
 			e.LeaseDuration.Duration, e.RenewDeadline.Duration, e.RetryPeriod.Duration))
 	}
 	return errors.Join(errs...)
+}
+
+// tcpPorts returns the ports that the operator has allowed for TCP routes.
+func (o *Options) tcpPorts() (*tcpports.Ports, error) {
+	allowed, err := tcpports.ParseRanges(o.GatewayTCPPorts)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("--gateway-tcp-ports %w", err)
+	case len(allowed) > 0 && o.Gateway.Listen == "":
+		return nil, fmt.Errorf("--gateway-tcp-ports %q: requires the gateway: also set --gateway-listen", strings.Join(o.GatewayTCPPorts, ","))
+	}
+	return &tcpports.Ports{Address: o.Gateway.Host(), Allowed: allowed}, nil
 }

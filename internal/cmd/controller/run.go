@@ -71,8 +71,14 @@ func Run(ctx context.Context, o *Options) (err error) {
 	if o.Gateway.Listen == "" {
 		return o.runControllers(ctx, cluster, health, c)
 	}
+	ports, err := o.tcpPorts()
+	if err != nil {
+		return err
+	}
+	c.GatewayPorts = ports
 	g, err := gateway.New(gateway.Config{
-		Server: c.Server, Contracts: c.Contracts, TrustedProxies: o.Gateway.TrustedProxies, Limits: o.Gateway.Limits, AllowPrivate: o.Market.AllowPrivateGuests,
+		Server: c.Server, Contracts: c.Contracts, TrustedProxies: o.Gateway.TrustedProxies, Limits: o.Gateway.Limits, Ports: ports,
+		AllowPrivate: o.Market.AllowPrivateGuests,
 	})
 	if err != nil {
 		return err

@@ -9,7 +9,9 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/gateway"
+	"socialweb.computer/infra-apiserver/internal/gateway/tcpports"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
@@ -59,7 +61,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 			return err
 		}
 		defer listener.Close() //nolint:errcheck // the gateway has usually closed it
-		c.Gateway = &installation.Gateway{Listener: listener, TrustedProxies: o.Gateway.TrustedProxies, Limits: o.Gateway.Limits}
+		c.Gateway = &installation.Gateway{Listener: listener, TrustedProxies: o.Gateway.TrustedProxies, Limits: o.Gateway.Limits, Ports: o.tcpPorts()}
 		c.Controllers.GatewayURL = fmt.Sprintf("http://*.localhost:%d", listener.Addr().(*net.TCPAddr).Port)
 	}
 	return in.Serve(ctx, c)
@@ -72,6 +74,20 @@ func (o *Options) listenForGateway(ctx context.Context) (net.Listener, error) {
 		return installation.Listen(ctx, 0, "--gateway-listen")
 	}
 	return listener, err
+}
+
+// tcpPorts allows the unprivileged ports that no guest can get. The server's own ports are open before the gateway starts.
+func (o *Options) tcpPorts() *tcpports.Ports {
+	ports := &tcpports.Ports{Address: "127.0.0.1", Allowed: []tcpports.Range{tcpports.Unprivileged}, LocalGuests: o.Guests == GuestsLocal}
+	if o.Gateway.Listen != "" {
+		ports.Address = o.Gateway.Host()
+	}
+	for _, guests := range [][2]int{supervisor.DefaultPorts, o.GuestPorts} {
+		if guests != [2]int{} {
+			ports.Reserved = append(ports.Reserved, tcpports.Range{First: guests[0], Last: guests[1] - 1})
+		}
+	}
+	return ports
 }
 
 // checkPDSPort returns an error if the embedded PDS's port is already in use. This early check

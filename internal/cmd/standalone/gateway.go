@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/relay"
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
 )
 
 // Gateway enables serving the routes of deployments.
@@ -23,6 +24,7 @@ type Gateway struct {
 	TrustedProxies []string      `json:"trustedProxies,omitempty"`
 	Relay          *GatewayRelay `json:"relay,omitempty"`
 	HTTPS          *HTTPS        `json:"https,omitempty"`
+	TCPAddress     string        `json:"tcpAddress,omitempty"`
 
 	MaxRequests      *int   `json:"maxRequests,omitempty"`
 	RouteConcurrency *int   `json:"routeConcurrency,omitempty"`
@@ -45,9 +47,25 @@ func (g *Gateway) options() gateway.Options {
 	return o
 }
 
-// limits returns the gateway's limits, or their errors.
-func (g *Gateway) limits() (l gateway.Limits, err error) {
-	l = gateway.DefaultLimits()
+// gatewayLimits returns the gateway's limits on this machine, or their errors.
+func (c *Config) gatewayLimits() (gateway.Limits, error) {
+	memory, _, err := machineSize("/")
+	if err != nil || memory == 0 {
+		return c.Gateway.limits(gateway.DefaultLimits())
+	}
+	return c.Gateway.limits(c.defaultGatewayLimits(memory))
+}
+
+// defaultGatewayLimits allows a third of the memory that the guests leave. Garbage doubles that, and the rest is for the system and the service.
+func (c *Config) defaultGatewayLimits(memory int64) gateway.Limits {
+	if c.Offer != nil {
+		memory -= freespace.MemoryForGuests(memory)
+	}
+	return gateway.LimitsWithin(memory / 3)
+}
+
+// limits applies the configured limits to the defaults.
+func (g *Gateway) limits(l gateway.Limits) (_ gateway.Limits, err error) {
 	l.MaxRequests = ptr.Deref(g.MaxRequests, l.MaxRequests)
 	l.RouteConcurrency = ptr.Deref(g.RouteConcurrency, l.RouteConcurrency)
 	l.BufferMiB = ptr.Deref(g.BufferMiB, l.BufferMiB)
@@ -75,8 +93,11 @@ func (c *Config) validateGateway(p *problems) {
 	if err := c.Gateway.options().Validate("gateway.listen", "gateway.trustedProxies"); err != nil {
 		*p = append(*p, err)
 	}
-	if _, err := c.Gateway.limits(); err != nil {
+	if _, err := c.gatewayLimits(); err != nil {
 		p.add("%v", err)
+	}
+	if address := c.Gateway.TCPAddress; address != "" && net.ParseIP(address) == nil {
+		p.add("gateway.tcpAddress %q: must be an IP address of this machine, or 0.0.0.0 for all of them", address)
 	}
 	if https := c.Gateway.HTTPS; https != nil {
 		https.validate(p, "gateway.https.directory", "gateway.https.email")
@@ -99,8 +120,8 @@ func (c *Config) validateGateway(p *problems) {
 // openGateway opens the gateway's port, and prepares its tunnel.
 func (c *Config) openGateway(ctx context.Context) (_ *installation.Gateway, err error) {
 	o := c.Gateway.options()
-	g := &installation.Gateway{TrustedProxies: o.TrustedProxies}
-	if g.Limits, err = c.Gateway.limits(); err != nil {
+	g := &installation.Gateway{TrustedProxies: o.TrustedProxies, Ports: c.tcpPorts()}
+	if g.Limits, err = c.gatewayLimits(); err != nil {
 		return nil, err
 	}
 	if c.Gateway.Relay != nil {

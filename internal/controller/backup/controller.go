@@ -161,7 +161,8 @@ func (c *Controller) infraChanged(old, current any) {
 		return
 	}
 	sameTimer := updatetimer.Of(was.Annotations) == updatetimer.Of(is.Annotations)
-	if sameTimer && slices.EqualFunc(was.Spec.Routes, is.Spec.Routes, sameRoute) {
+	sameRoutes := slices.EqualFunc(was.Spec.Routes, is.Spec.Routes, sameRoute) && slices.Equal(was.Spec.TCPRoutes, is.Spec.TCPRoutes)
+	if sameTimer && sameRoutes {
 		return
 	}
 	for _, r := range is.Status.Requests {

@@ -203,7 +203,7 @@ func (m *monitor) watchPort(ctx context.Context, i int) {
 			probeDue = time.Time{}
 			return err
 		}
-		if time.Now().Before(probeDue) {
+		if i >= m.plan.httpPorts || time.Now().Before(probeDue) {
 			return nil
 		}
 		switch onlyTLS, err := httpprobe.SpeaksOnlyTLS(ctx, g.DialPort, port, "localhost"); {

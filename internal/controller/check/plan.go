@@ -16,8 +16,10 @@ type plan struct {
 	uid              types.UID
 	digest, endpoint string
 	checks           []v1alpha1.Check
-	ports            []int32
-	maxPause         time.Duration
+	// The first httpPorts of the ports must speak HTTP. Only TCP routes lead to the others.
+	ports     []int32
+	httpPorts int
+	maxPause  time.Duration
 	// request is the value of annotation.CheckNow.
 	request string
 }
@@ -28,7 +30,10 @@ func planFor(c *v1alpha1.ComputeContract) *plan {
 	if withheld || compute.StoppedOrStopping(c) || compute.AwaitsRestart(c) {
 		return nil
 	}
-	p := &plan{uid: c.UID, digest: compute.ChecksDigest(&c.Spec), endpoint: c.Status.Endpoint, checks: c.Spec.Checks, ports: routePorts(c)}
+	p := &plan{uid: c.UID, digest: compute.ChecksDigest(&c.Spec), endpoint: c.Status.Endpoint, checks: c.Spec.Checks}
+	p.ports = routePorts(c, annotation.Ports)
+	p.httpPorts = len(p.ports)
+	p.ports = append(p.ports, routePorts(c, annotation.TCPPorts)...)
 	p.request = c.Annotations[annotation.CheckNow]
 	if c.Spec.Data != nil {
 		p.maxPause = c.Spec.Data.MaxPause()
@@ -36,11 +41,11 @@ func planFor(c *v1alpha1.ComputeContract) *plan {
 	return p
 }
 
-// routePorts returns the ports that should be open by now.
-func routePorts(c *v1alpha1.ComputeContract) (ports []int32) {
+// routePorts returns the ports of one kind that should be open by now.
+func routePorts(c *v1alpha1.ComputeContract, parse func(string) []int32) (ports []int32) {
 	if compute.Condition(c, v1alpha1.ConditionConfigured, metav1.ConditionUnknown) != nil && !c.Status.UserDataKeepsRunning {
 		return nil
 	}
-	ports = annotation.Ports(c.Annotations[v1alpha1.AnnotationRoutePorts])
+	ports = parse(c.Annotations[v1alpha1.AnnotationRoutePorts])
 	return ports[:min(len(ports), v1alpha1.MaxRoutes)]
 }

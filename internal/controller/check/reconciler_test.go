@@ -244,6 +244,23 @@ func TestPortOfARouteThatSpeaksOnlyTLS(t *testing.T) {
 	})
 }
 
+func TestPortOfATCPRouteMustOnlyBeOpen(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.stored.Spec.Checks, w.speaksTLS = nil, true
+		w.stored.Annotations = map[string]string{v1alpha1.AnnotationRoutePorts: "8443/tcp"}
+		w.pass(3 * time.Minute)
+		require.Empty(t, compute.Reason(w.stored, v1alpha1.ConditionRoutesOpen))
+
+		w.speaksTLS = false
+		w.pass(2 * time.Hour)
+		require.Zero(t, w.requests.Load(), "the service has received HTTP")
+
+		w.portClosed = true
+		w.pass(3 * time.Minute)
+		require.Equal(t, []int32{8443}, w.stored.Status.ClosedPorts)
+	})
+}
+
 func TestSilenceSaysNothingAboutTLS(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		w.stored.Spec.Checks, w.speaksTLS = nil, true

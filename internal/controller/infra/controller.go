@@ -33,6 +33,8 @@ type Config struct {
 	KCP *export.Client
 	// GatewayURL is the value of status.gatewayURL. It is empty if the installation runs no gateway.
 	GatewayURL string
+	// GatewayPorts is the source of status.tcpRoutes. It is nil if the installation runs no gateway.
+	GatewayPorts GatewayPorts
 	// Workers is the number of workers. It defaults to framework.DefaultWorkers.
 	Workers int
 	// Recorder records Events. If it is nil, changes are only logged.
@@ -84,7 +86,8 @@ func New(c Config) (*Controller, error) {
 		runner:    framework.NewRunner[Key]("infra_controller", c.Workers, c.Clock),
 		activity:  &framework.Activity{Clock: c.Clock},
 		reconciler: &reconciler{
-			api: &apiClient{deployments, contracts}, cache: seen, clock: c.Clock, report: newChangeReporter(c.Recorder), gatewayURL: c.GatewayURL,
+			api: &apiClient{deployments, contracts}, cache: seen, clock: c.Clock, report: newChangeReporter(c.Recorder),
+			gatewayURL: c.GatewayURL, gatewayPorts: c.GatewayPorts,
 		},
 	}
 	ctrl.reconciler.awakeSince = ctrl.runner.Awake.Since

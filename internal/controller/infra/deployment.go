@@ -39,6 +39,7 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 	if d.Status.GatewayURL != gatewayURL {
 		decision.Status.GatewayURL, decision.Changed = gatewayURL, true
 	}
+	r.reportTCPRoutes(k, d, &decision)
 	d, err = r.confirm(ctx, k, d, &decision)
 	if err != nil {
 		return time.Time{}, err

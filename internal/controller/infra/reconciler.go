@@ -15,8 +15,9 @@ type reconciler struct {
 	cache  Cache
 	clock  clock.PassiveClock
 	report changeReporter
-	// gatewayURL has the same meaning as Config.GatewayURL.
-	gatewayURL string
+	// gatewayURL and gatewayPorts have the same meaning as in Config.
+	gatewayURL   string
+	gatewayPorts GatewayPorts
 	// awakeSince returns when the controller started or its machine last woke up. It may be nil.
 	awakeSince func() time.Time
 	// workspaces returns the state of a kcp workspace. It is nil without kcp.

@@ -53,6 +53,8 @@ type Config struct {
 	Deployments bool
 	// GatewayURL is the value of status.gatewayURL in deployments. It is empty if no gateway runs.
 	GatewayURL string
+	// GatewayPorts is the source of status.tcpRoutes. It is nil if no gateway runs.
+	GatewayPorts infra.GatewayPorts
 	// KCP, if set, reports which workspaces have been removed.
 	KCP *export.Client
 	// Clock measures the deadlines of deployments. It defaults to the real clock.
@@ -138,7 +140,7 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 	if c.Deployments {
 		add(infra.New(infra.Config{
 			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Workers: c.Workers, Recorder: c.Recorder, KCP: c.KCP, Clock: c.Clock,
-			GatewayURL: c.GatewayURL, Informers: informers,
+			GatewayURL: c.GatewayURL, GatewayPorts: c.GatewayPorts, Informers: informers,
 		}))
 	}
 	if c.Requester != nil || c.Bidder {

@@ -39,6 +39,9 @@ func completed(existing, manifest *v1alpha1.Infra) *v1alpha1.Infra {
 	if len(spec.Routes) == 0 {
 		spec.Routes = slices.DeleteFunc(m.Spec.Routes, func(r v1alpha1.Route) bool { return lacks(r.Contract) })
 	}
+	if len(spec.TCPRoutes) == 0 {
+		spec.TCPRoutes = slices.DeleteFunc(m.Spec.TCPRoutes, func(r v1alpha1.TCPRoute) bool { return lacks(r.Contract) })
+	}
 	if len(spec.Checks) == 0 {
 		spec.Checks = slices.DeleteFunc(m.Spec.Checks, func(c v1alpha1.Check) bool { return lacks(c.Contract) })
 	}

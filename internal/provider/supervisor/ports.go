@@ -15,6 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
+// DefaultPorts is the default of Config.Ports.
+var DefaultPorts = [2]int{31000, 32768}
+
 func (p *Provider) portFile(port int) string {
 	return filepath.Join(p.config.Dir, "ports", strconv.Itoa(port))
 }

@@ -104,7 +104,7 @@ func New(k Kind, c Config) (*Provider, error) {
 		c.Address = "127.0.0.1"
 	}
 	if c.Ports == [2]int{} {
-		c.Ports = [2]int{31000, 32768}
+		c.Ports = DefaultPorts
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}

@@ -85,6 +85,8 @@ gateway:
   # Networks (CIDR) of the proxies whose X-Forwarded-* headers are accepted, such as the pods of your
   # ingress controller.
   trustedProxies: []
+  # Ports from 1024 that TCP routes may open, such as 2222. The Service infra-gateway gets each of them.
+  tcpPorts: []
   # Maximum number of open requests and WebSockets of a replica. 0 selects the default, 4096.
   maxRequests: 0
   # Number of new requests that a replica forwards to one route at a time. 0 selects the default, 128.

@@ -62,6 +62,9 @@ spec:
 {{- with $gateway.trustedProxies }}
         - "--gateway-trusted-proxies={{ join "," . }}"
 {{- end }}
+{{- range $gateway.tcpPorts }}
+        - "--gateway-tcp-ports={{ int . }}"
+{{- end }}
 {{- with $gateway.maxRequests }}
         - "--gateway-max-requests={{ int . }}"
 {{- end }}

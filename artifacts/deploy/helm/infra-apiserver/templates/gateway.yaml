@@ -15,6 +15,11 @@ spec:
     port: 80
     protocol: TCP
     targetPort: gateway
+{{- range .Values.gateway.tcpPorts }}
+  - name: tcp-{{ int . }}
+    port: {{ int . }}
+    protocol: TCP
+{{- end }}
   selector:
     app.kubernetes.io/component: controller
     app.kubernetes.io/name: infra-apiserver
@@ -34,6 +39,10 @@ spec:
   - ports:
     - port: 7480
       protocol: TCP
+{{- range .Values.gateway.tcpPorts }}
+    - port: {{ int . }}
+      protocol: TCP
+{{- end }}
   podSelector:
     matchLabels:
       app.kubernetes.io/component: controller

@@ -1,0 +1,52 @@
+package infra
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	testclock "k8s.io/utils/clock/testing"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// portReasons has the reason of each port that a gateway has tried.
+type portReasons map[int32]string
+
+func (p portReasons) Status(listen int32) (v1alpha1.TCPRouteStatus, bool) {
+	return v1alpha1.TCPRouteStatus{Listen: listen, Reason: p[listen]}, p[listen] != ""
+}
+
+func TestStatusOfATCPRoute(t *testing.T) {
+	open := portReasons{2222: tcproute.ReasonListening}
+	for name, c := range map[string]struct {
+		workspace, want string
+		ports           GatewayPorts
+		requeueAfter    time.Duration
+	}{
+		"open":          {framework.DefaultWorkspace, tcproute.ReasonListening, open, portInterval},
+		"not tried yet": {framework.DefaultWorkspace, "", portReasons{}, newPortInterval},
+		"no gateway":    {framework.DefaultWorkspace, tcproute.ReasonNotAllowed, nil, portInterval},
+		"kcp workspace": {"tenant", tcproute.ReasonNotAllowed, open, portInterval},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "git", UID: "1", Finalizers: []string{v1alpha1.FinalizerRelease}}}
+			d.Spec.TCPRoutes = []v1alpha1.TCPRoute{{Listen: 2222, Contract: "guest", Port: 22}}
+			d.Status.TCPRoutes = []v1alpha1.TCPRouteStatus{{Listen: 2222, Reason: tcproute.ReasonTaken}}
+			s, now := &refusing{}, time.Now()
+			r := &reconciler{api: s, cache: &fakeCache{deployment: d}, clock: testclock.NewFakePassiveClock(now), report: newChangeReporter(nil), gatewayPorts: c.ports}
+			requeueAt, err := r.reconcile(t.Context(), Key{lifecycle.KindInfra, c.workspace, "git"})
+			require.NoError(t, err)
+			require.Equal(t, c.requeueAfter, requeueAt.Sub(now))
+			reason := ""
+			if status := tcproute.StatusOf(&s.written.Status.InfraStatus, 2222); status != nil {
+				reason = status.Reason
+			}
+			require.Equal(t, c.want, reason)
+		})
+	}
+}
