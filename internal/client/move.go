@@ -132,7 +132,9 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 	if p.running() {
 		following.Wait = o.Wait || o.StopFirst || o.Force
 	}
+	var serving *v1alpha1.ComputeContract
 	err := c.awaitResult(ctx, p.Contract, result, &following, func(p *guestPair) (Progress, error) {
+		serving = p.current
 		progress, err := check(p)
 		if err == nil {
 			progress, err = s.steer(ctx, p, progress)
@@ -141,6 +143,9 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 		return p.withOutage(progress), err
 	})
 	result.Completed = result.Completed && o.Wait
+	if changes := changedPorts(p.DeclaredGuest, p.current, serving); changes != "" {
+		o.Warn(changes)
+	}
 	if err == nil || errors.Is(err, errReverted) || errors.Is(err, errNoSuchBackup) || IsAbsent(err) {
 		return err
 	}

@@ -43,6 +43,8 @@ type RouteTable struct {
 	deployments []*Deployment
 	// Routes is ordered by host. Among the routes of one host, the one that had it first comes first.
 	Routes []Route
+	// TCPRoutes is ordered by the gateway's port.
+	TCPRoutes []TCPRoute
 }
 
 // Route is a route of a deployment, together with its URL and its problems.
@@ -79,7 +81,11 @@ func (c *Client) Routes(ctx context.Context) (*RouteTable, error) {
 		for _, r := range d.Spec.Routes {
 			t.Routes = append(t.Routes, t.Describe(d, r))
 		}
+		for _, r := range d.Spec.TCPRoutes {
+			t.TCPRoutes = append(t.TCPRoutes, t.describeTCP(d, r))
+		}
 	}
+	slices.SortStableFunc(t.TCPRoutes, func(a, b TCPRoute) int { return cmp.Compare(a.Listen, b.Listen) })
 	slices.SortStableFunc(t.Routes, func(a, b Route) int {
 		return cmp.Or(cmp.Compare(a.Host, b.Host), a.Deployment.Status.RoutedSince[a.Host].Compare(b.Deployment.Status.RoutedSince[b.Host].Time))
 	})
@@ -106,8 +112,7 @@ func (t *RouteTable) Find(ctx context.Context, r Reference) (*Deployment, error)
 
 // Describe returns the URL and the problems of a deployment's route.
 func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
-	shadowed := d.Kind != Infras && slices.ContainsFunc(t.deployments, func(o *Deployment) bool { return o.Target == Target{Kind: Infras, Name: d.Name} })
-	out := Route{Route: r, Deployment: d, Guest: d.GuestName(r.Contract, shadowed), URL: "https://" + r.Host + "/"}
+	out := Route{Route: r, Deployment: d, Guest: d.GuestName(r.Contract, t.isShadowed(d)), URL: "https://" + r.Host + "/"}
 	if port, local := localGateway(d); local && strings.HasSuffix("."+r.Host, ".localhost") {
 		out.URL = "http://" + r.Host + port + "/"
 	}
@@ -118,19 +123,35 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 	if rival := d.HostRival(r.Host, t.deployments); rival != nil {
 		add("%s already uses this host, so this route receives no requests: choose another host, or remove one of the routes", rival.Describe())
 	}
+	out.Problems = append(out.Problems, t.guestProblems(d, r.Contract)...)
 	contract := d.Declared(r.Contract)
-	if contract == nil {
-		add("there is no contract %s: declare it, or remove the route", r.Contract)
-		return out
-	}
-	serving := []GuestState{StateRunning, StateUnhealthy, StateChanged, StateMoving, StateMoveBlocked, StateUserDataFailed, StateOnHold}
-	if g := find.First(Summarize(d, shadowed, nil), func(g GuestSummary) bool { return g.Contract == r.Contract }); !slices.Contains(serving, g.State) && g.Status.Reason != v1alpha1.ReasonChecksPending {
-		add("the guest is in the state %s: see kubectl infra list %s", g.State, out.Guest)
-	}
-	if r.Access != v1alpha1.RoutePublic && slices.ContainsFunc(contract.Ports, func(p v1alpha1.ContractPort) bool { return p.Port == r.Port }) {
+	if contract != nil && r.Access != v1alpha1.RoutePublic && slices.ContainsFunc(contract.Ports, func(p v1alpha1.ContractPort) bool { return p.Port == r.Port }) {
 		add("port %d is reachable without a link: remove it from the contract's ports", r.Port)
 	}
+	for _, open := range d.Spec.TCPRoutes {
+		if r.Access != v1alpha1.RoutePublic && open.Contract == r.Contract && open.Port == r.Port {
+			add("port %d is reachable without a link, at the gateway's port %d: remove one of the routes", r.Port, open.Listen)
+		}
+	}
 	return out
+}
+
+// isShadowed reports whether an Infra has the name of a deployment of another kind.
+func (t *RouteTable) isShadowed(d *Deployment) bool {
+	return d.Kind != Infras && slices.ContainsFunc(t.deployments, func(o *Deployment) bool { return o.Target == Target{Kind: Infras, Name: d.Name} })
+}
+
+// guestProblems says why the routes to a contract reach no guest.
+func (t *RouteTable) guestProblems(d *Deployment, contract string) []string {
+	if d.Declared(contract) == nil {
+		return []string{fmt.Sprintf("there is no contract %s: declare it, or remove the route", contract)}
+	}
+	serving := []GuestState{StateRunning, StateUnhealthy, StateChanged, StateMoving, StateMoveBlocked, StateUserDataFailed, StateOnHold}
+	g := find.First(Summarize(d, t.isShadowed(d), nil), func(g GuestSummary) bool { return g.Contract == contract })
+	if slices.Contains(serving, g.State) || g.Status.Reason == v1alpha1.ReasonChecksPending {
+		return nil
+	}
+	return []string{fmt.Sprintf("the guest is in the state %s: see kubectl infra list %s", g.State, d.GuestName(contract, t.isShadowed(d)))}
 }
 
 // CheckGateway returns an error if no gateway serves the deployment's routes.
@@ -178,6 +199,11 @@ func DefaultHost(d *Deployment) (string, error) {
 // spec of one deployment, and returns the deployment or nil. EditRoutes saves the change, and starts again
 // after a conflict.
 func (c *Client) EditRoutes(ctx context.Context, edit func(*RouteTable) (*Deployment, error)) error {
+	return c.editRouteList(ctx, edit, func(spec *v1alpha1.InfraSpec) map[string]any { return map[string]any{"routes": spec.Routes} })
+}
+
+// editRouteList is like EditRoutes, and saves the part of the spec that the last argument selects.
+func (c *Client) editRouteList(ctx context.Context, edit func(*RouteTable) (*Deployment, error), part func(*v1alpha1.InfraSpec) map[string]any) error {
 	return retry.RetryOnConflict(routeBackoff, func() error {
 		t, err := c.Routes(ctx)
 		if err != nil {
@@ -188,7 +214,7 @@ func (c *Client) EditRoutes(ctx context.Context, edit func(*RouteTable) (*Deploy
 			return err
 		}
 		patch, err := json.Marshal(map[string]any{
-			"metadata": map[string]string{"resourceVersion": d.Meta.ResourceVersion}, "spec": map[string]any{"routes": d.Spec.Routes},
+			"metadata": map[string]string{"resourceVersion": d.Meta.ResourceVersion}, "spec": part(d.Spec),
 		})
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -67,6 +68,9 @@ func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpe
 		})
 		spec.Routes = restoreEntries(spec.Routes, was.Routes, func(e v1alpha1.Route) bool {
 			return e.Contract == u.Contract && !slices.ContainsFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == e.Host })
+		})
+		spec.TCPRoutes = restoreEntries(spec.TCPRoutes, was.TCPRoutes, func(e v1alpha1.TCPRoute) bool {
+			return e.Contract == u.Contract && !d.HasHost(tcproute.Key(e.Listen))
 		})
 		patch, err := diff(d, edited)
 		if err == nil {

@@ -158,7 +158,7 @@ func checkPatch(body object) error {
 		onlyFields(body, "metadata", "spec"),
 		onlyFields(body["metadata"], "resourceVersion", "uid", "annotations"),
 		onlyFields(field(body, "metadata", "annotations"), v1alpha1.AnnotationDismissedLosses),
-		onlyFields(body["spec"], "contracts", "$setElementOrder/contracts", "routes"),
+		onlyFields(body["spec"], "contracts", "$setElementOrder/contracts", "routes", "tcpRoutes"),
 	)
 }
 

@@ -54,6 +54,7 @@ func (r *deployRun) infra(ctx context.Context) (*client.Deployment, error) {
 			apply()
 		}
 	}
+	r.warnOfClosedPorts(r.stored.Infra.Declared(client.GuestContract).Ports, c.Ports)
 	if r.project != nil {
 		c.Data.Paths = r.project.DataPaths(c.Data.Paths)
 	}
@@ -88,23 +89,6 @@ func (r *deployRun) newInfra(ctx context.Context, guest client.GuestOptions, por
 		d.Meta.Labels = map[string]string{view.LabelProject: "true"}
 	}
 	return d, err
-}
-
-// warnOfUnusedPorts names the routes and the public ports that lead to no service.
-func (r *deployRun) warnOfUnusedPorts(d *client.Deployment) {
-	if r.project == nil || r.project.UsesHostNetwork {
-		return
-	}
-	for _, port := range d.Declared(client.GuestContract).Ports {
-		if !slices.ContainsFunc(r.project.Ports, func(p compose.Port) bool { return p.Number == port.Port && !p.Loopback }) {
-			r.warn("port %d is public, but no service publishes it beyond the loopback interface: correct --port, which is 8080 for \"8080:80\"", port.Port)
-		}
-	}
-	for _, route := range d.Spec.Routes {
-		if route.Contract == client.GuestContract && !slices.ContainsFunc(r.project.Ports, func(p compose.Port) bool { return p.Number == route.Port }) {
-			r.warn("%s leads to port %d, which no service publishes: run kubectl infra expose %s PORT --host %[1]s", route.Host, route.Port, r.args())
-		}
-	}
 }
 
 // checkHosts returns an error if all the hosts that it can find offer only processes, or if the user's own one is full.
@@ -196,45 +180,5 @@ func (r *deployRun) printOutcome(d *client.Deployment, sameProject, applied bool
 	if r.project == nil || r.quiet {
 		return
 	}
-	var private []int32
-	for _, port := range r.project.Ports {
-		reach := projectPortAddresses(d, port.Number)
-		if len(reach) == 0 {
-			reach, private = []string{"private"}, append(private, port.Number)
-		}
-		fmt.Fprintf(r.Out, "Port %d of %s: %s\n", port.Number, port.Service, strings.Join(reach, ", "))
-	}
-	if len(private) == 0 || r.dryRun != dryRunNone {
-		return
-	}
-	port := "PORT"
-	if len(private) == 1 {
-		port = fmt.Sprint(private[0])
-	}
-	fmt.Fprintf(r.hints(), "To open it at localhost:8080, run: kubectl infra ssh %s -N -L 8080:localhost:%s\n", r.args(), port)
-	fmt.Fprintf(r.hints(), "To give it an HTTPS name, run: kubectl infra expose %s %s --host app.example.net\n", r.args(), port)
-}
-
-// projectPortAddresses returns the names and public addresses of a port of the guest.
-func projectPortAddresses(d *client.Deployment, number int32) (addresses []string) {
-	for _, route := range d.Spec.Routes {
-		if route.Contract == client.GuestContract && route.Port == number {
-			addresses = append(addresses, "https://"+route.Host)
-		}
-	}
-	for _, port := range d.Declared(client.GuestContract).Ports {
-		if port.Port != number {
-			continue
-		}
-		address := "public"
-		for i := range d.Status.Guests {
-			for _, e := range d.Status.Guests[i].Endpoints {
-				if e.Name == port.Name {
-					address = addressCell(e)
-				}
-			}
-		}
-		addresses = append(addresses, address)
-	}
-	return addresses
+	r.printPorts(d)
 }

@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
@@ -69,7 +70,7 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 	}
 	r.printOutcome(d, r.stored.Has(r.update.Secret), r.update.Rollout.Applied && r.update.Rollout.State != rollout.Unchanged)
 	g := client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}
-	for _, warning := range r.options.Contracts.PortWarnings(ctx, g, d.Spec.Routes...) {
+	for _, warning := range r.options.Contracts.PortWarnings(ctx, g, tcproute.AllRoutes(d.Spec)...) {
 		r.warn("%s", warning)
 	}
 	r.factory.warnOfRecovery(ctx, r.Streams, r.client, g)

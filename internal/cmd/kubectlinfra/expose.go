@@ -28,6 +28,9 @@ type exposeOptions struct {
 	// asLocalhostGiven is true if the command line contains --as-localhost with any value.
 	asLocalhost, asLocalhostGiven bool
 	timeout                       time.Duration
+	// listen is the gateway's port for --tcp. It is 0 unless listenGiven is true.
+	listen           int32
+	tcp, listenGiven bool
 }
 
 // newExpose returns `kubectl infra expose`.
@@ -35,24 +38,26 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 	o := &exposeOptions{Streams: s}
 	cmd := &cobra.Command{
 		Use:   "expose [(NAME | TYPE/NAME) [CONTRACT] [PORT]]",
-		Short: "Give a name to a web service in a guest, or list the names",
+		Short: "Give a name or a TCP port to a service in a guest, or list them",
 		Long: "Give a name to an HTTP port on a guest's loopback interface, and print its URL. The route is private unless you specify --public. " +
 			"For a private route without a valid link, the command prints a link that works for one day.\n\n" +
 			"If the gateway obtains its own certificates, the command waits until the name answers, or names the cause. The route stays in either case.\n\n" +
+			"With --tcp, the command instead opens a port of the gateway's machine, for a service that does not speak HTTP. That port stays the same when the guest moves.\n\n" +
 			"Without a port, the command lists the routes and their problems.",
 		Example: "  kubectl infra expose web 8080\n  kubectl infra expose web front 8080 --host example.net --host www.example.net --public\n" +
-			"  kubectl infra expose\n  kubectl infra expose --host app.example.net --remove",
+			"  kubectl infra expose git 2222 --tcp --public\n  kubectl infra expose\n  kubectl infra expose --host app.example.net --remove",
 		Args: cobra.MaximumNArgs(3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.accessGiven = cmd.Flags().Changed("public")
 			o.asLocalhostGiven = cmd.Flags().Changed("as-localhost")
+			o.listenGiven = cmd.Flags().Changed("listen")
 			if cmd.Flags().Changed("host") && len(o.hosts) == 0 && o.remove {
 				return usage(cmd, "--host is empty: specify the name of the route to remove")
 			}
 			if err := o.parse(f, args); err != nil {
 				return usage(cmd, "%v", err)
 			}
-			if err := o.checkFlags(); err != nil {
+			if err := cmp.Or(o.checkTCPFlags(), o.checkFlags()); err != nil {
 				return usage(cmd, "%v", err)
 			}
 			if err := o.parseHosts(); err != nil {
@@ -62,6 +67,10 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 			switch {
 			case err != nil:
 				return err
+			case o.tcp && o.remove:
+				return o.removeTCP(cmd.Context(), c)
+			case o.tcp && o.port != 0:
+				return o.exposeTCP(cmd.Context(), f, c)
 			case o.remove:
 				for _, host := range o.hostsOrDefault() {
 					err = errors.Join(err, o.removeRoute(cmd.Context(), c, host))
@@ -78,8 +87,10 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&o.public, "public", false, "Admit everyone. To make a public route private again, specify --public=false.")
 	cmd.Flags().BoolVar(&o.asLocalhost, "as-localhost", false,
 		"Present the requests of a private route as if they were for localhost. Use it if the service answers 403, as JupyterLab and Vite do. To undo it, pass --as-localhost=false.")
+	cmd.Flags().BoolVar(&o.tcp, "tcp", false, "Open a TCP port of the gateway's machine instead of a name, which requires --public. Also selects such ports in the list, and for --remove.")
+	cmd.Flags().Int32Var(&o.listen, "listen", 0, "With --tcp, the port that clients connect to. It defaults to the guest's port.")
 	cmd.Flags().BoolVar(&o.remove, "remove", false, "Remove the route and its links.")
-	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "How long to wait until the name answers over HTTPS. With 0, the command does not wait.")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "How long to wait until the name answers over HTTPS, or until the TCP port is open. With 0, the command does not wait.")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "", "Output format of the list. One of: (json, yaml).")
 	completeFlag(cmd, "host", f.completeRoutes(func(r client.Route, _ []string) []string { return []string{r.Host} }))
 	completeFlag(cmd, "output", oneOf("json", "yaml"))
@@ -118,8 +129,8 @@ func (o *exposeOptions) checkFlags() error {
 		return errors.New("--as-localhost applies only when you expose a port: specify a guest and a port, without --remove")
 	case len(o.hosts) > 0 && o.ref.Name != "" && o.port == 0 && !o.remove:
 		return errors.New("specify the port on which the service listens in the guest")
-	case o.remove && len(o.hosts) == 0 && o.ref.Name == "":
-		return errors.New("--remove requires a guest or --host")
+	case o.remove && len(o.hosts) == 0 && o.ref.Name == "" && !o.listenGiven:
+		return errors.New("--remove requires a guest or --host, or --tcp with --listen")
 	case o.output != "" && (o.remove || o.port != 0 || o.output != "json" && o.output != "yaml"):
 		return fmt.Errorf("invalid --output %q: only the list has an output format, which is json or yaml", o.output)
 	}
@@ -152,15 +163,38 @@ func (o *exposeOptions) hostsOrDefault() []string {
 	return o.hosts
 }
 
+// deployment returns nil if the command line names no guest.
+func (o *exposeOptions) deployment(ctx context.Context, t *client.RouteTable) (*client.Deployment, error) {
+	if o.ref.Name == "" {
+		return nil, nil
+	}
+	return t.Find(ctx, o.ref)
+}
+
+// leadsTo reports whether the target of a route matches the guest and the port on the command line. The named deployment can be nil.
+func (o *exposeOptions) leadsTo(named, d *client.Deployment, contract string, port int32) bool {
+	return cmp.Or(named, d) == d && cmp.Or(o.ref.Contract, contract) == contract && cmp.Or(o.port, port) == port
+}
+
+// contractOf returns the contract that the command line names, or else the only one.
+func (o *exposeOptions) contractOf(d *client.Deployment) (string, error) {
+	switch {
+	case o.ref.Contract == "":
+		return d.OnlyContract()
+	case d.Declared(o.ref.Contract) == nil:
+		return "", client.NoSuchContract(d, strconv.Quote(o.ref.Contract))
+	}
+	return o.ref.Contract, nil
+}
+
 // selected returns the routes that match the guest and the port on the command line, and the host unless it is empty.
-func (o *exposeOptions) selected(ctx context.Context, t *client.RouteTable, host string) (d *client.Deployment, routes []client.Route, err error) {
-	if o.ref.Name != "" {
-		if d, err = t.Find(ctx, o.ref); err != nil {
-			return nil, nil, err
-		}
+func (o *exposeOptions) selected(ctx context.Context, t *client.RouteTable, host string) (*client.Deployment, []client.Route, error) {
+	d, err := o.deployment(ctx, t)
+	if err != nil {
+		return nil, nil, err
 	}
 	return d, slices.DeleteFunc(slices.Clone(t.Routes), func(r client.Route) bool {
-		return d != nil && r.Deployment != d || cmp.Or(o.ref.Contract, r.Contract) != r.Contract || cmp.Or(o.port, r.Port) != r.Port || cmp.Or(host, r.Host) != r.Host
+		return !o.leadsTo(d, r.Deployment, r.Contract, r.Port) || cmp.Or(host, r.Host) != r.Host
 	}), nil
 }
 
@@ -170,12 +204,8 @@ func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable, host st
 	if err != nil {
 		return out, err
 	}
-	r := v1alpha1.Route{Host: host, Contract: o.ref.Contract, Port: o.port, Access: v1alpha1.RoutePrivate}
-	if r.Contract == "" {
-		r.Contract, err = d.OnlyContract()
-	} else if d.Declared(r.Contract) == nil {
-		err = client.NoSuchContract(d, strconv.Quote(r.Contract))
-	}
+	r := v1alpha1.Route{Host: host, Port: o.port, Access: v1alpha1.RoutePrivate}
+	r.Contract, err = o.contractOf(d)
 	if r.Host == "" && len(same) == 1 {
 		r.Host = same[0].Host
 	} else if r.Host == "" && err == nil {
@@ -286,7 +316,7 @@ func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client, host 
 		case len(routes) == 0 && host != "":
 			return nil, fmt.Errorf("no route matches %q: to list the routes, run kubectl infra expose", host)
 		case len(routes) == 0:
-			return nil, errors.New("no route matches: to list the routes, run kubectl infra expose")
+			return nil, errors.New("no route matches: to list the routes, run kubectl infra expose; to remove a TCP port, add --tcp")
 		case len(routes) > 1:
 			return nil, fmt.Errorf("%d routes match: specify both the guest and --host, as `kubectl infra expose` lists them", len(routes))
 		}
@@ -303,39 +333,4 @@ func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client, host 
 		_, err = fmt.Fprintf(o.Out, "%s route/%s removed\n", r.Deployment.Target, r.Host)
 	}
 	return err
-}
-
-func (o *exposeOptions) list(ctx context.Context, f *factory) error {
-	c, w, err := f.workspace(ctx)
-	if err != nil {
-		return err
-	}
-	t, err := c.Routes(ctx)
-	if err != nil {
-		return err
-	}
-	_, routes, err := o.selected(ctx, t, "")
-	routes = slices.DeleteFunc(routes, func(r client.Route) bool { return len(o.hosts) > 0 && !slices.Contains(o.hosts, r.Host) })
-	for i := range routes {
-		r := &routes[i]
-		r.Problems = append(r.Problems, w.RouteFaults(r.Deployment, r.Route)...)
-	}
-	switch {
-	case err != nil:
-		return err
-	case o.output != "":
-		return o.encode(map[string]any{"items": routes}, o.output)
-	case len(routes) == 0:
-		fmt.Fprintln(o.Err, "No routes found.", t.Advice())
-		return nil
-	}
-	rows := [][]string{{"URL", "GUEST", "PORT", "ACCESS", "LINKS", "PROBLEMS"}}
-	for _, r := range routes {
-		links := len(r.ValidLinks(o.Clock.Now()))
-		if links == 0 && r.Access != v1alpha1.RoutePublic {
-			r.Problems = append(r.Problems, "no link is valid: run kubectl infra share "+r.Host)
-		}
-		rows = append(rows, []string{r.URL, r.Guest, strconv.Itoa(int(r.Port)), string(r.Access), strconv.Itoa(links), cmp.Or(strings.Join(r.Problems, "; "), none)})
-	}
-	return table(o.Out, rows)
 }

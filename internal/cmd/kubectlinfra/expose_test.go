@@ -195,9 +195,11 @@ func testCloneHasNoRoutes(t *testing.T, p plugin) {
 	g := p.dataGuest(t, "original")
 	p.change(t, g.name, func(o *v1alpha1.Infra) {
 		o.Spec.Routes = []v1alpha1.Route{{Host: "original.example", Contract: "db", Port: 80}}
+		o.Spec.TCPRoutes = []v1alpha1.TCPRoute{{Listen: 5432, Contract: "db", Port: 5432}}
 	})
 	p.run(t, "create", "copy", "--from", "original@latest", "--wait=false")
 	require.Empty(t, p.get(t, "copy").Spec.Routes)
+	require.Empty(t, p.get(t, "copy").Spec.TCPRoutes)
 }
 
 // A local guest shares the loopback interface with the test's web server. The printed link must open

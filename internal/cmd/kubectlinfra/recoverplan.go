@@ -89,6 +89,14 @@ func (o *recoverOptions) printNames(ctx context.Context, c *client.Client, plan 
 			fmt.Fprintf(o.Err, "Warning: %v\n", err)
 		}
 	}
+	for _, r := range routes.TCPRoutes {
+		if plan.Started(recoverplan.Ref{Name: r.Deployment.Name, Contract: r.Contract}) {
+			fmt.Fprintf(o.Err, "%s has the TCP port %s\n", r.Guest, r.URL)
+			for _, problem := range r.Problems {
+				fmt.Fprintln(o.Err, "Warning: "+problem)
+			}
+		}
+	}
 	return nil
 }
 

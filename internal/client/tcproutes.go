@@ -1,0 +1,97 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
+	"socialweb.computer/infra-apiserver/internal/problem"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// TCPRoute is a TCP route of a deployment, together with its address and its problems.
+type TCPRoute struct {
+	v1alpha1.TCPRoute `json:",inline"`
+	Deployment        *Deployment `json:"-"`
+	// Guest is the argument that names the guest in the plugin's commands.
+	Guest string `json:"guest"`
+	// URL is the result of TCPRouteURL.
+	URL      string   `json:"url"`
+	Problems []string `json:"problems,omitempty"`
+}
+
+// TCPRouteURL returns an address such as tcp://127.0.0.1:2222. Its host is * unless the gateway listens at a single address.
+func TCPRouteURL(d *Deployment, listen int32) string {
+	host := ""
+	if status := tcproute.StatusOf(d.Status, listen); status != nil {
+		host = printable.Line(status.Address)
+	}
+	return "tcp://" + net.JoinHostPort(cmp.Or(host, "*"), strconv.Itoa(int(listen)))
+}
+
+func (t *RouteTable) describeTCP(d *Deployment, r v1alpha1.TCPRoute) TCPRoute {
+	out := TCPRoute{TCPRoute: r, Deployment: d, Guest: d.GuestName(r.Contract, t.isShadowed(d)), URL: TCPRouteURL(d, r.Listen)}
+	if p := problem.OfTCPRoute(d, r, t.deployments); p != nil {
+		out.Problems = append(out.Problems, p.Message)
+	}
+	out.Problems = append(out.Problems, t.guestProblems(d, r.Contract)...)
+	return out
+}
+
+// EditTCPRoutes is like [Client.EditRoutes] for spec.tcpRoutes.
+func (c *Client) EditTCPRoutes(ctx context.Context, edit func(*RouteTable) (*Deployment, error)) error {
+	return c.editRouteList(ctx, edit, func(spec *v1alpha1.InfraSpec) map[string]any { return map[string]any{"tcpRoutes": spec.TCPRoutes} })
+}
+
+// AddTCPRoute puts a route into a deployment's spec, and reports whether it is new. It fails if the port has another route.
+func (t *RouteTable) AddTCPRoute(d *Deployment, r v1alpha1.TCPRoute) (added bool, _ error) {
+	if err := CheckGateway(d); err != nil {
+		return false, err
+	}
+	if slices.Contains(d.Spec.TCPRoutes, r) && t.Holds(d, tcproute.Key(r.Listen)) {
+		return false, nil
+	}
+	for _, old := range t.TCPRoutes {
+		if old.Listen == r.Listen && (old.Deployment != d || old.TCPRoute != r) {
+			return false, fmt.Errorf("port %d already leads to port %d of %s: choose another --listen, or run `kubectl infra expose %[3]s --tcp --listen %[1]d --remove`",
+				r.Listen, old.Port, old.Guest)
+		}
+	}
+	d.Spec.TCPRoutes = append(d.Spec.TCPRoutes, r)
+	return true, nil
+}
+
+// RemoveTCPRoute removes the route for a port from a deployment's spec.
+func RemoveTCPRoute(d *Deployment, listen int32) {
+	d.Spec.TCPRoutes = slices.DeleteFunc(d.Spec.TCPRoutes, func(r v1alpha1.TCPRoute) bool { return r.Listen == listen })
+}
+
+// AwaitPort waits until the gateway has tried to open the port of a deployment's route. It returns that route, and the result.
+func (c *Client) AwaitPort(ctx context.Context, target Target, listen int32, timeout time.Duration) (route TCPRoute, status *v1alpha1.TCPRouteStatus, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+		t, err := c.Routes(ctx)
+		if err != nil {
+			return false, err
+		}
+		i := slices.IndexFunc(t.TCPRoutes, func(r TCPRoute) bool { return r.Deployment.Target == target && r.Listen == listen })
+		if i < 0 { // During a PDS outage, the list comes from a cache.
+			return false, nil
+		}
+		route = t.TCPRoutes[i]
+		status = tcproute.StatusOf(route.Deployment.Status, listen)
+		return status != nil, nil
+	})
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("the route is saved, but the gateway has not opened port %d within %s: check that the controllers run and are up to date", listen, timeout)
+	}
+	return route, status, err
+}

@@ -1,0 +1,144 @@
+package kubectlinfra
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
+	"socialweb.computer/infra-apiserver/internal/util/find"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// checkTCPFlags checks --tcp and --listen, and the flags that depend on them.
+func (o *exposeOptions) checkTCPFlags() error {
+	switch {
+	case o.listenGiven && !o.tcp:
+		return errors.New("--listen applies only to a TCP port: add --tcp")
+	case !o.tcp:
+		return nil
+	case o.listenGiven && (o.listen < 1 || o.listen > 65535):
+		return fmt.Errorf("invalid --listen %d: specify the port that clients connect to, 1 to 65535", o.listen)
+	case len(o.hosts) > 0 || o.asLocalhostGiven:
+		return errors.New("--tcp cannot be combined with --host or --as-localhost, because a TCP port has no name: every name of the gateway's machine leads to it")
+	case o.port != 0 && !o.remove && !o.public:
+		return errors.New("--tcp requires --public, because no link can protect a TCP port; for private access, use kubectl infra ssh -L")
+	case o.listenGiven && o.ref.Name != "" && o.port == 0 && !o.remove:
+		return errors.New("specify the port on which the service listens in the guest")
+	}
+	return nil
+}
+
+// selectedTCP returns the TCP routes that match the command line.
+func (o *exposeOptions) selectedTCP(ctx context.Context, t *client.RouteTable) ([]client.TCPRoute, error) {
+	d, err := o.deployment(ctx, t)
+	if err != nil || len(o.hosts) > 0 {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(t.TCPRoutes), func(r client.TCPRoute) bool {
+		return !o.leadsTo(d, r.Deployment, r.Contract, r.Port) || cmp.Or(o.listen, r.Listen) != r.Listen
+	}), nil
+}
+
+// exposeTCP saves a TCP route, and waits until the gateway has opened its port.
+func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Client) error {
+	contracts, err := f.contracts(c)
+	if err != nil {
+		return err
+	}
+	var d *client.Deployment
+	var added bool
+	r := v1alpha1.TCPRoute{Listen: cmp.Or(o.listen, o.port), Port: o.port}
+	c.AwaitFirstStatus(ctx, o.ref)
+	err = c.EditTCPRoutes(ctx, func(t *client.RouteTable) (_ *client.Deployment, err error) {
+		if d, err = o.deployment(ctx, t); err != nil {
+			return nil, err
+		}
+		if r.Contract, err = o.contractOf(d); err != nil {
+			return nil, err
+		}
+		added, err = t.AddTCPRoute(d, r)
+		return d, err
+	})
+	if err != nil {
+		return err
+	}
+	var warnings []string
+	if o.timeout > 0 {
+		route, status, err := c.AwaitPort(ctx, d.Target, r.Listen, o.timeout)
+		if err != nil {
+			return err
+		}
+		if status.Reason != tcproute.ReasonListening {
+			return refusePort(ctx, f, route, status, added)
+		}
+		d = route.Deployment
+		warnings = append(route.Problems, contracts.PortWarnings(ctx, client.DeclaredGuest{Deployment: d, Contract: r.Contract}, tcproute.AsRoute(r))...)
+		if status.Message != "" {
+			warnings = append(warnings, printable.Line(status.Message))
+		}
+	}
+	warnings = append(warnings, "the service sees a local address instead of each client's, so it must not trust that address, or ban it")
+	for _, warning := range warnings {
+		fmt.Fprintln(o.Err, "Warning: "+warning)
+	}
+	guest := d.GuestName(r.Contract, d.Kind != client.Infras)
+	fmt.Fprintf(o.Err, "Port %d of the gateway's machine leads to port %d of %s. Anyone can connect to it, unless a firewall blocks it.\n"+
+		"To close it, run: kubectl infra expose %[3]s --tcp --listen %[1]d --remove\n", r.Listen, r.Port, guest)
+	_, err = fmt.Fprintln(o.Out, client.TCPRouteURL(d, r.Listen))
+	return err
+}
+
+// refusePort explains a port that has not opened. It removes a new route, which would otherwise open the port unannounced when it becomes free.
+func refusePort(ctx context.Context, f *factory, r client.TCPRoute, status *v1alpha1.TCPRouteStatus, added bool) error {
+	refusal := fmt.Errorf("the gateway cannot open port %d, because %s: choose another port with --listen", r.Listen, printable.Line(status.Message))
+	if !added {
+		return refusal
+	}
+	c, err := f.quiet().client()
+	if err == nil {
+		err = c.EditTCPRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+			d, err := t.Find(ctx, client.Reference{Target: r.Deployment.Target})
+			if err == nil {
+				client.RemoveTCPRoute(d, r.Listen)
+			}
+			return d, err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("%w; the route stays, because it could not be removed: %w", refusal, err)
+	}
+	return refusal
+}
+
+func (o *exposeOptions) removeTCP(ctx context.Context, c *client.Client) error {
+	var r client.TCPRoute
+	var heir string
+	err := c.EditTCPRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+		routes, err := o.selectedTCP(ctx, t)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(routes) == 0:
+			return nil, errors.New("no TCP route matches: to list the routes, run kubectl infra expose")
+		case len(routes) > 1:
+			return nil, fmt.Errorf("%d TCP routes match: specify both the guest and --listen, as `kubectl infra expose` lists them", len(routes))
+		}
+		r = routes[0]
+		heir = find.First(t.TCPRoutes, func(other client.TCPRoute) bool { return other.Listen == r.Listen && other.Deployment != r.Deployment }).Guest
+		client.RemoveTCPRoute(r.Deployment, r.Listen)
+		return r.Deployment, nil
+	})
+	if err != nil {
+		return err
+	}
+	if heir != "" {
+		fmt.Fprintf(o.Err, "Warning: port %d now leads to %s\n", r.Listen, heir)
+	}
+	_, err = fmt.Fprintf(o.Out, "%s port/%d removed\n", r.Deployment.Target, r.Listen)
+	return err
+}
