@@ -50,6 +50,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if serveGallery(w, r) {
 		return
 	}
+	_, _ = io.Copy(io.Discard, r.Body)      // a truncated upload fails in the client
 	size, _ := strconv.Atoi(r.URL.Path[1:]) // the client checks the length
 	w.Header().Set("Content-Length", strconv.Itoa(size))
 	w.Header().Set("Peer", r.RemoteAddr)
@@ -101,20 +102,21 @@ func BenchmarkNames(b *testing.B) {
 	server := httptest.NewServer(web)
 	b.Cleanup(server.Close)
 	port := netip.MustParseAddrPort(server.Listener.Addr().String()).Port()
-	gateway, forwarded := entrance(reservePort(b)), entrance(reservePort(b))
+	gateway, forwarded, tcpPort := entrance(reservePort(b)), entrance(reservePort(b)), entrance(reservePort(b))
 	e := startDev(b, "--guests=local", fmt.Sprint("--gateway-listen=127.0.0.1:", gateway))
 	o := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
 	o.Spec.Contracts = []v1alpha1.Contract{{Name: "c0", State: v1alpha1.ContractRequested, Replace: v1alpha1.ReplaceOnChange}}
 	o.Spec.Routes = []v1alpha1.Route{{
 		Host: routedHost, Contract: "c0", Port: int32(port), Links: []v1alpha1.RouteLink{{Name: "bench", SHA256: v1alpha1.HashRouteToken(routeToken)}},
 	}}
+	o.Spec.TCPRoutes = []v1alpha1.TCPRoute{{Listen: int32(tcpPort), Contract: "c0", Port: int32(port)}}
 	_, err := e.client.SocialwebV1alpha1().Infras().Create(b.Context(), o, metav1.CreateOptions{})
 	require.NoError(b, errors.Join(err, e.held(b.Context(), "web", 1)))
 	ssh := exec.CommandContext(b.Context(), program("kubectl-infra"), "ssh", "web", "--kubeconfig", e.kubeconfig(), "-N", "-L", fmt.Sprintf("%d:127.0.0.1:%d", forwarded, port))
 	ssh.Cancel = func() error { return ssh.Process.Signal(syscall.SIGTERM) }
 	require.NoError(b, ssh.Start())
 	b.Cleanup(func() { _ = ssh.Wait() }) // the context stops it
-	for _, path := range []entrance{gateway, forwarded} {
+	for _, path := range []entrance{gateway, forwarded, tcpPort} {
 		testwait.Until(b, "the first response", func() error {
 			_, err := path.get(b.Context(), smallBytes)
 			return err
@@ -144,7 +146,12 @@ func BenchmarkNames(b *testing.B) {
 		"≤ 1.3", "parsing and writing HTTP twice more")
 	row("Download time", "`ssh -L`", measure.Turns(b, 1, 7, gateway.side(downloadBytes), forwarded.side(downloadBytes)),
 		"≤ 1.25", "encryption and copying")
+	row("Download through a TCP port", "`ssh -L`", measure.Turns(b, 1, 7, tcpPort.side(downloadBytes), forwarded.side(downloadBytes)),
+		"≤ 1.1", "encryption and copying")
 	secure := e.startSecureGateway(b)
+	overHTTP2, overHTTP1 := distantBrowser(b, secure, 2), distantBrowser(b, secure, 1)
+	row("220 photos over HTTP/2", "HTTP/1.1", measure.Turns(b, 1, 5, photoAlbum(overHTTP2, 2), photoAlbum(overHTTP1, 1)), "≤ 1.1", "encryption and copying")
+	row("Single upload over HTTP/2", "HTTP/1.1", measure.Turns(b, 1, 3, singleUpload(overHTTP2), singleUpload(overHTTP1)), "—", "one upload window for each round trip")
 	row("Page with 200 images in Chromium", "Caddy alone", measure.Turns(b, 2, galleryLoads,
 		gallery(b, secure.Port, v1alpha1.RouteLoginPath+"?token="+routeToken), caddyGallery(b, server.Listener.Addr().String())),
 		"≤ 1.1", "the browser, and SSH to the guest")

@@ -4,6 +4,7 @@ package services
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
@@ -97,7 +98,7 @@ func startRegistry(t testing.TB, w *world) *registry {
 	t.Cleanup(func() { _ = server.Wait() }) // It is killed.
 
 	var messages strings.Builder
-	pack := exec.Command("sh", "-ec", packPrograms, filepath.Join(w.Root, "bin", "miniflux.app"))
+	pack := exec.Command("sh", "-ec", cmp.Or(w.packImage, packPrograms), filepath.Join(w.Root, "bin", "miniflux.app"))
 	pack.Dir, pack.Stderr = t.TempDir(), &messages
 	layer, err := pack.Output()
 	require.NoError(t, err, messages.String())

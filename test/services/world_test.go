@@ -53,6 +53,8 @@ type world struct {
 	controllerFlags []string
 	// publicImages makes the registry of a project require no password.
 	publicImages bool
+	// packImage, if set, replaces the script packPrograms.
+	packImage string
 	// guest is the guest that served at the end of the last step.
 	guest *v1alpha1.ComputeContract
 }
