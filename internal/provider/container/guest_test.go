@@ -126,7 +126,8 @@ func TestAGuestWithoutItsAgentStillShutsDown(t *testing.T) {
 
 	r.Spec.PowerState = ""
 	r.apply()
-	r.sh(`systemd-run --property=TimeoutStopSec=1h sh -c 'trap "" TERM; sleep 3600'`)
+	r.sh(`systemd-run --property=TimeoutStopSec=1h sh -c 'trap "" TERM; touch /run/trapped; sleep 3600'`)
+	r.eventually("test -e /run/trapped")
 	r.Spec.PowerState = v1alpha1.PowerStopped
 	require.Equal(t, provider.ReasonPowerCut, testmachine.Run(t, r.p, r.Deployment, 1, v1alpha1.GuestStopped).Reason)
 }
