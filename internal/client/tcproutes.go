@@ -41,7 +41,9 @@ func (t *RouteTable) describeTCP(d *Deployment, r v1alpha1.TCPRoute) TCPRoute {
 	if p := problem.OfTCPRoute(d, r, t.deployments); p != nil {
 		out.Problems = append(out.Problems, p.Message)
 	}
-	out.Problems = append(out.Problems, t.guestProblems(d, r.Contract)...)
+	if d.Declared(r.Contract) != nil {
+		out.Problems = append(out.Problems, t.guestProblems(d, r.Contract)...)
+	}
 	return out
 }
 
@@ -50,19 +52,26 @@ func (c *Client) EditTCPRoutes(ctx context.Context, edit func(*RouteTable) (*Dep
 	return c.editRouteList(ctx, edit, func(spec *v1alpha1.InfraSpec) map[string]any { return map[string]any{"tcpRoutes": spec.TCPRoutes} })
 }
 
-// AddTCPRoute puts a route into a deployment's spec, and reports whether it is new. It fails if the port has another route.
-func (t *RouteTable) AddTCPRoute(d *Deployment, r v1alpha1.TCPRoute) (added bool, _ error) {
+// AddTCPRoute puts a route into a deployment's spec, and reports whether its port is new there. It fails if another deployment has
+// the port. It changes the target of the deployment's own route only if replace is true.
+func (t *RouteTable) AddTCPRoute(d *Deployment, r v1alpha1.TCPRoute, replace bool) (added bool, _ error) {
 	if err := CheckGateway(d); err != nil {
 		return false, err
 	}
-	if slices.Contains(d.Spec.TCPRoutes, r) && t.Holds(d, tcproute.Key(r.Listen)) {
-		return false, nil
-	}
 	for _, old := range t.TCPRoutes {
-		if old.Listen == r.Listen && (old.Deployment != d || old.TCPRoute != r) {
+		switch {
+		case old.Listen != r.Listen:
+		case old.Deployment != d && !t.Holds(d, tcproute.Key(r.Listen)):
 			return false, fmt.Errorf("port %d already leads to port %d of %s: choose another --listen, or run `kubectl infra expose %[3]s --tcp --listen %[1]d --remove`",
 				r.Listen, old.Port, old.Guest)
+		case old.Deployment == d && old.TCPRoute != r && !replace:
+			return false, fmt.Errorf("port %d already leads to port %d of %s: choose another --listen, or specify --listen %[1]d to change the route", r.Listen, old.Port, old.Guest)
 		}
+	}
+	i := slices.IndexFunc(d.Spec.TCPRoutes, func(own v1alpha1.TCPRoute) bool { return own.Listen == r.Listen })
+	if i >= 0 {
+		d.Spec.TCPRoutes[i] = r
+		return false, nil
 	}
 	d.Spec.TCPRoutes = append(d.Spec.TCPRoutes, r)
 	return true, nil

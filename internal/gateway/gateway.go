@@ -168,7 +168,7 @@ func (g *Gateway) Run(ctx context.Context, listener net.Listener) error {
 	}
 	forwardTCP := func(listen int32, client net.Conn) { g.forwardTCP(requests, server, listen, client) }
 	loop := &framework.Loop[key]{Factories: g.factories, Reconcile: func(ctx context.Context, _ key) (requeueAt time.Time, _ error) {
-		portIsTaken := g.ports.Reconcile(ctx, g.routes.portClaims(), forwardTCP)
+		portIsTaken := g.ports.Reconcile(ctx, g.routes.claims(), forwardTCP)
 		if isBusy := g.sweep(); isBusy || portIsTaken {
 			requeueAt = time.Now().Add(sweepInterval)
 		}

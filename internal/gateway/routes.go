@@ -135,34 +135,35 @@ func (r routes) named(name string) (found []*v1alpha1.ComputeContract) {
 	return found
 }
 
-// names returns the hosts of all routes and the keys of all TCP routes. It can repeat a name.
-func (r routes) names() []string {
-	return append(r.infras.GetIndexer().ListIndexFuncValues(indexName), r.ephemeral.GetIndexer().ListIndexFuncValues(indexName)...)
-}
-
-// hosts returns the names that require a certificate.
+// hosts returns the hosts of all routes, without the keys of TCP routes. It can repeat a host.
 func (r routes) hosts() []string {
-	return slices.DeleteFunc(r.names(), func(name string) bool {
+	names := append(r.infras.GetIndexer().ListIndexFuncValues(indexName), r.ephemeral.GetIndexer().ListIndexFuncValues(indexName)...)
+	return slices.DeleteFunc(names, func(name string) bool {
 		_, isKey := tcproute.Listen(name)
 		return isKey
 	})
 }
 
-// portClaims returns the ports that TCP routes ask for. Without any, it omits the targets.
-func (r routes) portClaims() (claims tcpports.Claims) {
-	names := r.names()
-	for _, name := range names {
-		if listen, isKey := tcproute.Listen(name); isKey {
-			claims.Listen = append(claims.Listen, listen)
+// claims describes the routes of both kinds.
+func (r routes) claims() (claims []tcpports.Claim) {
+	seen := map[any]bool{}
+	for _, informer := range []cache.SharedIndexInformer{r.infras, r.ephemeral} {
+		for _, name := range informer.GetIndexer().ListIndexFuncValues(indexName) { // Most deployments have no route.
+			for _, o := range lookup(informer, name) {
+				if !seen[o] {
+					seen[o] = true
+					claims = append(claims, claimsOf(deploymentOf(o))...)
+				}
+			}
 		}
 	}
-	if len(claims.Listen) == 0 {
-		return claims
-	}
-	for _, name := range names {
-		if _, route, refusal := r.find(name); refusal == nil {
-			claims.Targets = append(claims.Targets, route.Port)
-		}
+	return claims
+}
+
+func claimsOf(d *lifecycle.Deployment) (claims []tcpports.Claim) {
+	for _, route := range d.Spec.Routes {
+		listen, _ := tcproute.Listen(route.Host)
+		claims = append(claims, tcpports.Claim{Deployment: d.UID, Listen: listen, Target: route.Port, Since: d.Status.RoutedSince[route.Host].Time})
 	}
 	return claims
 }

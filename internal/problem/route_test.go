@@ -81,6 +81,8 @@ func TestAPortThatIsNotOpenIsAProblem(t *testing.T) {
 	infra.Status.TCPRoutes[0].Reason = tcproute.ReasonListening
 	require.Empty(t, List(w, now))
 
+	require.Contains(t, OfTCPRoute(w.Deployments[0], v1alpha1.TCPRoute{Listen: 2222, Contract: "absent"}, nil).Message, "does not exist")
+
 	copied := infra.DeepCopy()
 	copied.Name = "copy"
 	copied.Status.RoutedSince = map[string]metav1.MicroTime{tcproute.Key(2222): {Time: now}}

@@ -23,11 +23,14 @@ func (w *Workspace) ofTCPRoutes(d *view.Deployment, s Subject) *Problem {
 // OfTCPRoute returns why the gateway forwards no connections for a route, or nil. The problem has no subject.
 func OfTCPRoute(d *view.Deployment, r v1alpha1.TCPRoute, all []*view.Deployment) *Problem {
 	key := tcproute.Key(r.Listen)
-	p := &Problem{Severity: Critical, Since: d.Status.RoutedSince[key].Time, Remedy: "Free the port, or expose the service with another --listen and remove this route"}
+	p := &Problem{Severity: Critical, Remedy: "Free the port, or expose the service with another --listen and remove this route"}
 	rival, status := d.HostRival(key, all), tcproute.StatusOf(d.Status, r.Listen)
 	switch {
 	case rival != nil:
 		p.Reason, p.Message = tcproute.ReasonTaken, fmt.Sprintf("%s already uses port %d, so this deployment's route receives no connections", rival.Describe(), r.Listen)
+	case d.Declared(r.Contract) == nil:
+		p.Reason, p.Message = ReasonNoGuest, fmt.Sprintf("port %d leads to the contract %s, which does not exist", r.Listen, r.Contract)
+		p.Remedy = "Declare the contract, or remove the route"
 	case status == nil:
 		p.Reason, p.Message = ReasonPortPending, fmt.Sprintf("the gateway has not opened port %d yet", r.Listen)
 		p.Remedy = "Wait a moment. If the port stays closed, check that the controllers run and are up to date, or remove the route"

@@ -68,7 +68,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 			case err != nil:
 				return err
 			case o.tcp && o.remove:
-				return o.removeTCP(cmd.Context(), c)
+				return o.removeTCP(cmd.Context(), f)
 			case o.tcp && o.port != 0:
 				return o.exposeTCP(cmd.Context(), f, c)
 			case o.remove:
@@ -88,7 +88,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&o.asLocalhost, "as-localhost", false,
 		"Present the requests of a private route as if they were for localhost. Use it if the service answers 403, as JupyterLab and Vite do. To undo it, pass --as-localhost=false.")
 	cmd.Flags().BoolVar(&o.tcp, "tcp", false, "Open a TCP port of the gateway's machine instead of a name, which requires --public. Also selects such ports in the list, and for --remove.")
-	cmd.Flags().Int32Var(&o.listen, "listen", 0, "With --tcp, the port that clients connect to. It defaults to the guest's port.")
+	cmd.Flags().Int32Var(&o.listen, "listen", 0, "With --tcp, the port that clients connect to. It defaults to the guest's port, which a local guest cannot share with the gateway.")
 	cmd.Flags().BoolVar(&o.remove, "remove", false, "Remove the route and its links.")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "How long to wait until the name answers over HTTPS, or until the TCP port is open. With 0, the command does not wait.")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "", "Output format of the list. One of: (json, yaml).")

@@ -14,6 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+const localAddressWarning = "the service sees a local address instead of each client's, so it must not trust that address, or ban it"
+
 // checkTCPFlags checks --tcp and --listen, and the flags that depend on them.
 func (o *exposeOptions) checkTCPFlags() error {
 	switch {
@@ -27,7 +29,7 @@ func (o *exposeOptions) checkTCPFlags() error {
 		return errors.New("--tcp cannot be combined with --host or --as-localhost, because a TCP port has no name: every name of the gateway's machine leads to it")
 	case o.port != 0 && !o.remove && !o.public:
 		return errors.New("--tcp requires --public, because no link can protect a TCP port; for private access, use kubectl infra ssh -L")
-	case o.listenGiven && o.ref.Name != "" && o.port == 0 && !o.remove:
+	case (o.listenGiven || o.public) && o.ref.Name != "" && o.port == 0 && !o.remove:
 		return errors.New("specify the port on which the service listens in the guest")
 	}
 	return nil
@@ -61,35 +63,33 @@ func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Cli
 		if r.Contract, err = o.contractOf(d); err != nil {
 			return nil, err
 		}
-		added, err = t.AddTCPRoute(d, r)
+		added, err = t.AddTCPRoute(d, r, o.listenGiven)
 		return d, err
 	})
 	if err != nil {
 		return err
 	}
-	var warnings []string
-	if o.timeout > 0 {
-		route, status, err := c.AwaitPort(ctx, d.Target, r.Listen, o.timeout)
-		if err != nil {
-			return err
-		}
-		if status.Reason != tcproute.ReasonListening {
-			return refusePort(ctx, f, route, status, added)
-		}
-		d = route.Deployment
-		warnings = append(route.Problems, contracts.PortWarnings(ctx, client.DeclaredGuest{Deployment: d, Contract: r.Contract}, tcproute.AsRoute(r))...)
-		if status.Message != "" {
-			warnings = append(warnings, printable.Line(status.Message))
+	if o.timeout <= 0 {
+		fmt.Fprintln(o.Err, "Warning: "+localAddressWarning)
+		fmt.Fprintf(o.Err, "The route is saved. To see whether the gateway has opened port %d, run: kubectl infra expose --tcp\n", r.Listen)
+		return nil
+	}
+	route, status, err := c.AwaitPort(ctx, d.Target, r.Listen, o.timeout)
+	if err != nil {
+		return err
+	}
+	if status.Reason != tcproute.ReasonListening {
+		return refusePort(ctx, f, route, status, added)
+	}
+	g := client.DeclaredGuest{Deployment: route.Deployment, Contract: r.Contract}
+	for _, warning := range slices.Concat(route.Problems, contracts.PortWarnings(ctx, g, tcproute.AsRoute(r)), []string{printable.Line(status.Message), localAddressWarning}) {
+		if warning != "" {
+			fmt.Fprintln(o.Err, "Warning: "+warning)
 		}
 	}
-	warnings = append(warnings, "the service sees a local address instead of each client's, so it must not trust that address, or ban it")
-	for _, warning := range warnings {
-		fmt.Fprintln(o.Err, "Warning: "+warning)
-	}
-	guest := d.GuestName(r.Contract, d.Kind != client.Infras)
 	fmt.Fprintf(o.Err, "Port %d of the gateway's machine leads to port %d of %s. Anyone can connect to it, unless a firewall blocks it.\n"+
-		"To close it, run: kubectl infra expose %[3]s --tcp --listen %[1]d --remove\n", r.Listen, r.Port, guest)
-	_, err = fmt.Fprintln(o.Out, client.TCPRouteURL(d, r.Listen))
+		"To close it, run: kubectl infra expose %[3]s --tcp --listen %[1]d --remove\n", r.Listen, r.Port, route.Guest)
+	_, err = fmt.Fprintln(o.Out, route.URL)
 	return err
 }
 
@@ -115,16 +115,20 @@ func refusePort(ctx context.Context, f *factory, r client.TCPRoute, status *v1al
 	return refusal
 }
 
-func (o *exposeOptions) removeTCP(ctx context.Context, c *client.Client) error {
+func (o *exposeOptions) removeTCP(ctx context.Context, f *factory) error {
+	c, err := f.quiet().client() // The server's warning is for those who remove a route by accident.
+	if err != nil {
+		return err
+	}
 	var r client.TCPRoute
 	var heir string
-	err := c.EditTCPRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+	err = c.EditTCPRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
 		routes, err := o.selectedTCP(ctx, t)
 		switch {
 		case err != nil:
 			return nil, err
 		case len(routes) == 0:
-			return nil, errors.New("no TCP route matches: to list the routes, run kubectl infra expose")
+			return nil, errors.New("no TCP route matches: specify the gateway's port with --listen, as `kubectl infra expose` lists it")
 		case len(routes) > 1:
 			return nil, fmt.Errorf("%d TCP routes match: specify both the guest and --listen, as `kubectl infra expose` lists them", len(routes))
 		}

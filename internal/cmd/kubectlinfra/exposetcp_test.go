@@ -37,13 +37,14 @@ func TestExposedTCPPortOpens(t *testing.T) {
 	open := "expose git " + port + " --tcp --public"
 	for command, want := range map[string]string{
 		"expose git 22 --tcp": "--tcp requires --public", "expose git 22 --listen 2222": "add --tcp", "expose git --tcp --remove": "no TCP route matches",
-		open + " --listen 0": "invalid --listen 0", open + " --host a.example": "a TCP port has no name", open + " --listen 22": "only the ports 1024-65535",
-		open + " --listen 31000": "its guests use the ports 31000-32767", open + " --listen " + taken: "another program", open: "local guests share",
+		open + " --listen 0": "invalid --listen 0", open + " --host a.example": "a TCP port has no name", open + " --listen 22": "allowed ports 1024-65535",
+		open + " --listen 31000": "its guests use the ports 31000-32767", open + " --listen " + taken: "already uses it", open: "local guests share",
 	} {
 		p.refuses(t, want, command)
 	}
 	require.Empty(t, p.get(t, "git").Spec.TCPRoutes, "a refused port must not open later")
 
+	p.run(t, "expose", "git", taken, "--tcp", "--public", "--listen", listen) // The next command with --listen corrects it.
 	p.run(t, "expose", "git", port)
 	for _, warnings := range []string{`(?s)the private name git.localhost also leads to.*must not trust that address`, "must not trust"} {
 		r := p.do(t.Context(), strings.Fields(open+" --listen "+listen)...)

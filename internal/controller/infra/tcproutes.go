@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
@@ -16,15 +18,15 @@ const newPortInterval, portInterval = 200 * time.Millisecond, 10 * time.Second
 
 // GatewayPorts has the state of the ports that the gateway opens for TCP routes.
 type GatewayPorts interface {
-	// Status returns false if the gateway has not tried the port yet.
-	Status(listen int32) (_ v1alpha1.TCPRouteStatus, known bool)
+	// Status returns false if the gateway has not seen the deployment's route yet.
+	Status(deployment types.UID, listen int32) (_ v1alpha1.TCPRouteStatus, known bool)
 }
 
 // reportTCPRoutes adds status.tcpRoutes to a decision.
 func (r *reconciler) reportTCPRoutes(k Key, d *lifecycle.Deployment, decision *lifecycle.Decision) {
 	var statuses []v1alpha1.TCPRouteStatus
 	for _, route := range d.Spec.TCPRoutes {
-		status, known := r.portStatus(k, route.Listen)
+		status, known := r.portStatus(k, d.UID, route.Listen)
 		interval := newPortInterval
 		if known {
 			statuses = append(statuses, status)
@@ -40,7 +42,7 @@ func (r *reconciler) reportTCPRoutes(k Key, d *lifecycle.Deployment, decision *l
 	}
 }
 
-func (r *reconciler) portStatus(k Key, listen int32) (_ v1alpha1.TCPRouteStatus, known bool) {
+func (r *reconciler) portStatus(k Key, deployment types.UID, listen int32) (_ v1alpha1.TCPRouteStatus, known bool) {
 	refusal := v1alpha1.TCPRouteStatus{Listen: listen, Reason: tcproute.ReasonNotAllowed}
 	switch {
 	case k.Workspace != framework.DefaultWorkspace:
@@ -48,7 +50,7 @@ func (r *reconciler) portStatus(k Key, listen int32) (_ v1alpha1.TCPRouteStatus,
 	case r.gatewayPorts == nil:
 		refusal.Message = "the installation runs no gateway"
 	default:
-		return r.gatewayPorts.Status(listen)
+		return r.gatewayPorts.Status(deployment, listen)
 	}
 	return refusal, true
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	testclock "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
@@ -17,7 +18,7 @@ import (
 // portReasons has the reason of each port that a gateway has tried.
 type portReasons map[int32]string
 
-func (p portReasons) Status(listen int32) (v1alpha1.TCPRouteStatus, bool) {
+func (p portReasons) Status(_ types.UID, listen int32) (v1alpha1.TCPRouteStatus, bool) {
 	return v1alpha1.TCPRouteStatus{Listen: listen, Reason: p[listen]}, p[listen] != ""
 }
 

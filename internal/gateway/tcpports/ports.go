@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -43,45 +45,55 @@ type port struct {
 	status v1alpha1.TCPRouteStatus
 	// listener is nil unless the port is open.
 	listener net.Listener
+	// claimants begins with the deployment that has the port.
+	claimants []types.UID
 }
 
-// Claims describes the routes of all deployments.
-type Claims struct {
-	// Listen has the gateway's ports, and Targets has the guests' ports to which any route leads.
-	Listen, Targets []int32
+// Claim describes a route of either kind.
+type Claim struct {
+	Deployment types.UID
+	// Listen is the gateway's port, or 0 for a name. Target is the guest's port.
+	Listen, Target int32
+	// Since is when the deployment has gained the route.
+	Since time.Time
 }
 
-// Status returns false if no deployment had claimed the port at the last call of Reconcile.
-func (p *Ports) Status(listen int32) (_ v1alpha1.TCPRouteStatus, known bool) {
+// Status returns false if the last call of Reconcile has not had that claim.
+func (p *Ports) Status(deployment types.UID, listen int32) (_ v1alpha1.TCPRouteStatus, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if found := p.ports[listen]; found != nil {
-		return found.status, true
+	found := p.ports[listen]
+	switch {
+	case found == nil || !slices.Contains(found.claimants, deployment):
+		return v1alpha1.TCPRouteStatus{}, false
+	case found.claimants[0] != deployment:
+		return refused(listen, tcproute.ReasonTaken, "another deployment had it first").status, true
 	}
-	return v1alpha1.TCPRouteStatus{}, false
+	return found.status, true
 }
 
 // Reconcile opens the claimed ports, and closes the others. It calls serve in a new goroutine for each connection.
 // If it returns true, a port may become free, so the caller must call it again later.
-func (p *Ports) Reconcile(ctx context.Context, claims Claims, serve func(listen int32, conn net.Conn)) (retry bool) {
+func (p *Ports) Reconcile(ctx context.Context, claims []Claim, serve func(listen int32, conn net.Conn)) (retry bool) {
+	claims = slices.SortedStableFunc(slices.Values(claims), func(a, b Claim) int { return a.Since.Compare(b.Since) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	next := map[int32]*port{}
-	for _, listen := range claims.Listen {
-		reason, message := p.refusal(listen, claims.Targets)
-		switch current := p.ports[listen]; {
-		case reason != "":
-			next[listen] = refused(listen, reason, message)
-		case next[listen] != nil:
-		case current != nil && current.listener != nil:
-			next[listen] = current
-		default:
-			next[listen] = p.open(ctx, listen, serve)
-			retry = retry || next[listen].listener == nil
+	for i, c := range claims {
+		if c.Listen == 0 {
+			continue
 		}
+		if next[c.Listen] == nil {
+			next[c.Listen] = p.refusal(c, claims[:i])
+		}
+		if next[c.Listen] == nil {
+			next[c.Listen] = p.keepOrOpen(ctx, c.Listen, serve)
+			retry = retry || next[c.Listen].listener == nil
+		}
+		next[c.Listen].claimants = append(next[c.Listen].claimants, c.Deployment)
 	}
 	for listen, old := range p.ports {
-		if old.listener != nil && next[listen] != old {
+		if old.listener != nil && (next[listen] == nil || next[listen].listener == nil) {
 			_ = old.listener.Close() // It has no data.
 		}
 	}
@@ -91,7 +103,7 @@ func (p *Ports) Reconcile(ctx context.Context, claims Claims, serve func(listen 
 
 // Close closes all ports, and waits until every call of serve has returned.
 func (p *Ports) Close() {
-	p.Reconcile(context.Background(), Claims{}, nil)
+	p.Reconcile(context.Background(), nil, nil)
 	p.accepting.Wait()
 }
 
@@ -99,27 +111,35 @@ func refused(listen int32, reason, message string) *port {
 	return &port{status: v1alpha1.TCPRouteStatus{Listen: listen, Reason: reason, Message: message}}
 }
 
-// refusal returns an empty reason if the gateway may open a port.
-func (p *Ports) refusal(listen int32, targets []int32) (reason, message string) {
-	has := func(r Range) bool { return r.has(listen) }
+// refusal returns nil if the gateway may open the port of a claim.
+func (p *Ports) refusal(c Claim, earlier []Claim) *port {
+	has := func(r Range) bool { return r.has(c.Listen) }
 	switch {
 	case len(p.Allowed) == 0:
-		return tcproute.ReasonNotAllowed, "the installation allows no ports until its operator lists them in --gateway-tcp-ports"
+		return refused(c.Listen, tcproute.ReasonNotAllowed, "the installation allows no ports until its operator lists them in --gateway-tcp-ports")
 	case !slices.ContainsFunc(p.Allowed, has):
-		return tcproute.ReasonNotAllowed, "the installation allows only the ports " + describe(p.Allowed)
+		return refused(c.Listen, tcproute.ReasonNotAllowed, "it is outside the allowed ports "+describe(p.Allowed))
 	case slices.ContainsFunc(p.Reserved, has):
-		return tcproute.ReasonNotAllowed, "the installation and its guests use the ports " + describe(p.Reserved)
-	case p.LocalGuests && slices.Contains(targets, listen):
-		return tcproute.ReasonTaken, "local guests share this machine's ports, and a route leads to a service at that one"
+		return refused(c.Listen, tcproute.ReasonNotAllowed, "the installation and its guests use the ports "+describe(p.Reserved))
+	case !p.LocalGuests:
+		return nil
+	case c.Listen == c.Target || slices.ContainsFunc(earlier, func(e Claim) bool { return e.Target == c.Listen }):
+		return refused(c.Listen, tcproute.ReasonTaken, "local guests share this machine's ports, and a guest's service needs this one")
+	case slices.ContainsFunc(earlier, func(e Claim) bool { return e.Listen == c.Target }):
+		return refused(c.Listen, tcproute.ReasonNotAllowed, fmt.Sprintf("local guests share this machine's ports, so port %d is the gateway's, and not a service's", c.Target))
 	}
-	return "", ""
+	return nil
 }
 
-func (p *Ports) open(ctx context.Context, listen int32, serve func(int32, net.Conn)) *port {
+// keepOrOpen returns the next state of an allowed port, without its claimants. The caller holds the lock.
+func (p *Ports) keepOrOpen(ctx context.Context, listen int32, serve func(int32, net.Conn)) *port {
+	if current := p.ports[listen]; current != nil && current.listener != nil {
+		return &port{status: current.status, listener: current.listener}
+	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(p.Address, strconv.Itoa(int(listen))))
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return refused(listen, tcproute.ReasonTaken, fmt.Sprintf("another program on the gateway's machine uses it, which `sudo ss -ltnp sport = %d` shows", listen))
+		return refused(listen, tcproute.ReasonTaken, fmt.Sprintf("a program on the gateway's machine already uses it, as `sudo ss -ltnp sport = %d` shows", listen))
 	case errors.Is(err, fs.ErrPermission):
 		return refused(listen, tcproute.ReasonNotAllowed, "the gateway's user may not listen at it")
 	case err != nil:

@@ -3,6 +3,7 @@ package tcpports
 import (
 	"net"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,13 +19,13 @@ func TestOnlyAllowedPortsOpen(t *testing.T) {
 		listen int32
 	}{
 		"--gateway-tcp-ports":         {&Ports{}, 2222},
-		"only the ports 1024-65535":   {&Ports{Allowed: []Range{Unprivileged}}, 1023},
+		"allowed ports 1024-65535":    {&Ports{Allowed: []Range{Unprivileged}}, 1023},
 		"use the ports 7480, 20000-2": {&Ports{Allowed: []Range{Unprivileged}, Reserved: reserved}, 29999},
 		"local guests share":          {&Ports{Allowed: []Range{Unprivileged}, LocalGuests: true}, 2222},
 	} {
-		retry := c.ports.Reconcile(t.Context(), Claims{Listen: []int32{c.listen}, Targets: []int32{2222}}, hangUp)
+		retry := c.ports.Reconcile(t.Context(), []Claim{{Listen: c.listen, Target: 2222}}, hangUp)
 		require.False(t, retry)
-		status, _ := c.ports.Status(c.listen)
+		status, _ := c.ports.Status("", c.listen)
 		require.NotEqual(t, tcproute.ReasonListening, status.Reason)
 		require.Contains(t, status.Message, message)
 	}
@@ -34,25 +35,35 @@ func TestATakenPortOpensWhenItIsFree(t *testing.T) {
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	listen := int32(other.Addr().(*net.TCPAddr).Port)
-	claims := Claims{Listen: []int32{listen, listen}}
+	claims := []Claim{{Listen: listen}, {Deployment: "copy", Listen: listen, Since: time.Now()}}
 	p := &Ports{Address: "127.0.0.1", Allowed: []Range{Unprivileged}, Caveat: "only here"}
 	defer p.Close()
 	require.True(t, p.Reconcile(t.Context(), claims, hangUp))
-	status, _ := p.Status(listen)
+	status, _ := p.Status("", listen)
 	require.Equal(t, tcproute.ReasonTaken, status.Reason)
 
 	require.NoError(t, other.Close())
 	for range 2 {
 		require.False(t, p.Reconcile(t.Context(), claims, hangUp))
-		status, _ = p.Status(listen)
+		status, _ = p.Status("", listen)
 		require.Equal(t, []string{tcproute.ReasonListening, "127.0.0.1", "only here"}, []string{status.Reason, status.Address, status.Message})
 	}
+	status, _ = p.Status("copy", listen)
+	require.Equal(t, "another deployment had it first", status.Message)
 
-	p.Reconcile(t.Context(), Claims{}, hangUp)
-	_, known := p.Status(listen)
+	p.Reconcile(t.Context(), nil, hangUp)
+	_, known := p.Status("", listen)
 	require.False(t, known)
 	_, err = net.Dial("tcp", other.Addr().String())
 	require.Error(t, err)
+}
+
+func TestALaterRouteOfALocalGuestClosesNoPort(t *testing.T) {
+	p := &Ports{Allowed: []Range{Unprivileged}, LocalGuests: true}
+	first := Claim{Listen: 7012, Target: 9002}
+	require.Nil(t, p.refusal(first, nil))
+	require.Contains(t, p.refusal(Claim{Listen: 7031, Target: 7012}, []Claim{first}).status.Message, "port 7012 is the gateway's")
+	require.Contains(t, p.refusal(Claim{Listen: 9002, Target: 9001}, []Claim{first}).status.Message, "a guest's service needs this one")
 }
 
 func TestParseRanges(t *testing.T) {

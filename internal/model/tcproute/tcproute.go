@@ -22,11 +22,14 @@ const keyPrefix = "TCP/"
 // Key returns what a TCP route claims, as a route claims its host. It is the route's key in status.routedSince.
 func Key(listen int32) string { return keyPrefix + strconv.Itoa(int(listen)) }
 
-// Listen returns the port of a Key. It returns false for the host of a route.
+// Listen returns the port of a Key. It returns 0 and false for the host of a route.
 func Listen(key string) (listen int32, isKey bool) {
 	number, found := strings.CutPrefix(key, keyPrefix)
+	if !found {
+		return 0, false
+	}
 	port, err := strconv.ParseUint(number, 10, 16)
-	return int32(port), found && err == nil
+	return int32(port), err == nil
 }
 
 // AsRoute returns a TCP route as a public route whose host is its Key.

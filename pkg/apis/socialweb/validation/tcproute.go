@@ -69,7 +69,7 @@ func tcpRouteWarnings(spec *socialweb.InfraSpec) (warnings []string) {
 func removedTCPRouteWarnings(spec, old *socialweb.InfraSpec) (warnings []string) {
 	for _, was := range old.TCPRoutes {
 		if !listensAt(spec.TCPRoutes, was.Listen) {
-			warnings = append(warnings, fmt.Sprintf("spec.tcpRoutes: port %d is closed: to open it again, "+
+			warnings = append(warnings, fmt.Sprintf("spec.tcpRoutes: the route for port %d is removed: to open it again, "+
 				"run `kubectl infra expose` for port %d with --tcp --public --listen %[1]d", was.Listen, was.Port))
 		}
 	}

@@ -32,5 +32,5 @@ func TestWarningsAboutTCPRoutes(t *testing.T) {
 	spec.Routes[0].Access = socialweb.RoutePrivate
 	require.Contains(t, tcpRouteWarnings(spec)[0], "the private name git.example.net also leads to port 22")
 	require.Empty(t, removedTCPRouteWarnings(spec, spec))
-	require.Contains(t, removedTCPRouteWarnings(&socialweb.InfraSpec{}, spec)[0], "port 2222 is closed")
+	require.Contains(t, removedTCPRouteWarnings(&socialweb.InfraSpec{}, spec)[0], "port 2222 is removed")
 }
