@@ -279,6 +279,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/controller/framework
             - socialweb.computer/infra-apiserver/internal/controller/guestlogin
             - socialweb.computer/infra-apiserver/internal/gateway/proxy
+            - socialweb.computer/infra-apiserver/internal/gateway/tcpports
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/lifecycle
             - socialweb.computer/infra-apiserver/internal/model

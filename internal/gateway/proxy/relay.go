@@ -31,7 +31,8 @@ func (s *Server) Relay(ctx context.Context, conn net.Conn, dial func(context.Con
 	var uploading sync.WaitGroup
 	uploading.Go(func() {
 		// After a failed write, the client must still receive what the service has sent before it closed.
-		if readErr, _ := pass(service, client, relayUploadBytes); readErr != nil {
+		readErr, _ := pass(service, client, relayUploadBytes)
+		if readErr != nil {
 			abort()
 		}
 		_ = closeWrite(service) // It fails only if the service has closed.

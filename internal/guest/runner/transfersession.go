@@ -242,7 +242,7 @@ func (s *session) receiveContents(ctx context.Context, t *transfer) error {
 			return fmt.Errorf("invalid content name %q", name)
 		}
 		delete(t.spool, name)
-		digest, err := spoolFile(ctx, filepath.Join(dir, name), contents)
+		digest, err := spoolFile(ctx, filepath.Join(dir, name), contents) //nolint:gosec // the name has only hexadecimal digits
 		if err != nil {
 			return err
 		}
