@@ -101,13 +101,16 @@ func (s *site) slowVisitors(b *testing.B, g *testhttps.Gateway, version int) mea
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)
 	}
-	transport := (&testcaddy.Caddy{Port: g.Port, CAFile: g.CAFile}).Transport(b, version == 2)
-	transport.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 16 << 10}
 	ctx, stop := context.WithCancel(b.Context())
 	defer time.Sleep(3 * time.Second) // The gateway frees the memory before the next measurement.
 	defer stop()
 	before := heap()
-	for range slowDownloads {
+	var transport *http.Transport
+	for i := range slowDownloads {
+		if i%6 == 0 { // Further downloads of one HTTP/2 connection would wait.
+			transport = (&testcaddy.Caddy{Port: g.Port, CAFile: g.CAFile}).Transport(b, version == 2)
+			transport.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 16 << 10}
+		}
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint("https://", routedHost, "/", downloadBytes), http.NoBody)
 		require.NoError(b, err)
 		request.Header.Set(proxy.TokenHeader, routeToken)
