@@ -152,9 +152,13 @@ RELEASE_URL ?= https://releases.invalid/$(VERSION)
 
 .PHONY: release
 release: export GOGC := 400
-release: bin/nfpm xterm ## Build archives, Debian packages, the krew manifest and the chart: dist/VERSION (PLATFORMS=linux/amd64 for one platform)
+release: release-tools bin/nfpm xterm ## Build archives, Debian packages, the krew manifest and the chart: dist/VERSION (PLATFORMS=linux/amd64 for one platform)
 	rm -f 'dist/$(VERSION)'/*.{tar.gz,tgz,deb}
 	VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' RELEASE_URL='$(RELEASE_URL)' LDFLAGS='$(KUBE_LDFLAGS) $(VERSION_FLAG)=$(VERSION)' hack/release.sh 'dist/$(VERSION)'
+
+.PHONY: release-tools
+release-tools:
+	@hack/check-release-tools.sh
 
 .PHONY: generate
 generate: ## Regenerate the code, the manifests and the reference pages

@@ -84,6 +84,7 @@ func TestAPackageRequiresOnlyWhatItsTestsStart(t *testing.T) {
 func TestMissingProgramsAreNamedBeforeAnyBuild(t *testing.T) {
 	t.Parallel()
 	require.FileExists(t, "../../Makefile")
+	require.FileExists(t, "../../hack/check-release-tools.sh")
 	path := t.TempDir() // It lacks both kcp and go.
 	for _, name := range []string{"bash", "make"} {
 		program, err := exec.LookPath(name)
@@ -94,6 +95,7 @@ func TestMissingProgramsAreNamedBeforeAnyBuild(t *testing.T) {
 		"run-kcp":                          "https://github.com/kcp-dev/kcp/releases",
 		"e2e-kcp":                          "https://github.com/kcp-dev/kcp/releases",
 		"run-cluster KUBERNETES_DIR=/none": "/none has no executable kube-apiserver",
+		"release":                          "which this machine lacks: go, git, npm, gzip, GNU tar",
 		"--dry-run test-all":               " -e2e-kcp ",
 	} {
 		cmd := exec.CommandContext(t.Context(), "make", strings.Fields(args)...)
