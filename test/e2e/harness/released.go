@@ -16,4 +16,4 @@ type (
 )
 
 // NewAuthority returns a self-signed certificate authority.
-func NewAuthority(name string) (*Authority, error) { return testplane.NewAuthority(name) }
+func NewAuthority(name string) (*testplane.Authority, error) { return testplane.NewAuthority(name) }
