@@ -183,8 +183,8 @@ func (s *session) run(path string, args []string) error {
 		finish()
 		s.replying.Lock()
 		defer s.replying.Unlock()
+		s.sendExitStatus(state) // OpenSSH may answer the end of the output by closing the channel, after which nothing can be sent.
 		_ = s.channel.CloseWrite()
-		s.sendExitStatus(state)
 		_ = s.channel.Close()
 	})
 	return nil
