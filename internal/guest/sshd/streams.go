@@ -20,7 +20,12 @@ func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer terminal.Close() //nolint:errcheck // the program has its own descriptor
+	// The terminal stays open until the program has exited. Otherwise, a program that closes it first would get SIGHUP.
+	defer func() {
+		if err != nil {
+			_ = terminal.Close()
+		}
+	}()
 	if err := errors.Join(setSize(master, s.pty), setModes(master, s.pty.Modes)); err != nil {
 		return nil, errors.Join(err, master.Close())
 	}
@@ -45,6 +50,7 @@ func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
 	go func() { _, _ = io.Copy(master, s.channel) }() // returns when the channel is closed
 	s.stdout, s.hangUps = master, append(s.hangUps, output.Close)
 	return func() {
+		_ = terminal.Close() // Nothing was written to this descriptor.
 		output.Flush()
 		output.Close()
 	}, nil
