@@ -52,29 +52,30 @@ func (c *Client) EditTCPRoutes(ctx context.Context, edit func(*RouteTable) (*Dep
 	return c.editRouteList(ctx, edit, func(spec *v1alpha1.InfraSpec) map[string]any { return map[string]any{"tcpRoutes": spec.TCPRoutes} })
 }
 
-// AddTCPRoute puts a route into a deployment's spec, and reports whether its port is new there. It fails if another deployment has
+// AddTCPRoute puts a route into a deployment's spec, and returns the route that it has replaced, or nil. It fails if another deployment has
 // the port. It changes the target of the deployment's own route only if replace is true.
-func (t *RouteTable) AddTCPRoute(d *Deployment, r v1alpha1.TCPRoute, replace bool) (added bool, _ error) {
+func (t *RouteTable) AddTCPRoute(d *Deployment, r v1alpha1.TCPRoute, replace bool) (replaced *v1alpha1.TCPRoute, _ error) {
 	if err := CheckGateway(d); err != nil {
-		return false, err
+		return nil, err
 	}
 	for _, old := range t.TCPRoutes {
 		switch {
 		case old.Listen != r.Listen:
 		case old.Deployment != d && !t.Holds(d, tcproute.Key(r.Listen)):
-			return false, fmt.Errorf("port %d already leads to port %d of %s: choose another --listen, or run `kubectl infra expose %[3]s --tcp --listen %[1]d --remove`",
+			return nil, fmt.Errorf("port %d already leads to port %d of %s: choose another --listen, or run `kubectl infra expose %[3]s --tcp --listen %[1]d --remove`",
 				r.Listen, old.Port, old.Guest)
 		case old.Deployment == d && old.TCPRoute != r && !replace:
-			return false, fmt.Errorf("port %d already leads to port %d of %s: choose another --listen, or specify --listen %[1]d to change the route", r.Listen, old.Port, old.Guest)
+			return nil, fmt.Errorf("port %d already leads to port %d of %s: choose another --listen, or specify --listen %[1]d to change the route", r.Listen, old.Port, old.Guest)
 		}
 	}
 	i := slices.IndexFunc(d.Spec.TCPRoutes, func(own v1alpha1.TCPRoute) bool { return own.Listen == r.Listen })
 	if i >= 0 {
+		replaced = new(d.Spec.TCPRoutes[i])
 		d.Spec.TCPRoutes[i] = r
-		return false, nil
+		return replaced, nil
 	}
 	d.Spec.TCPRoutes = append(d.Spec.TCPRoutes, r)
-	return true, nil
+	return nil, nil
 }
 
 // RemoveTCPRoute removes the route for a port from a deployment's spec.
@@ -83,7 +84,7 @@ func RemoveTCPRoute(d *Deployment, listen int32) {
 }
 
 // AwaitPort waits until the gateway has tried to open the port of a deployment's route. It returns that route, and the result.
-func (c *Client) AwaitPort(ctx context.Context, target Target, listen int32, timeout time.Duration) (route TCPRoute, status *v1alpha1.TCPRouteStatus, _ error) {
+func (c *Client) AwaitPort(ctx context.Context, target Target, wanted v1alpha1.TCPRoute, timeout time.Duration) (route TCPRoute, status *v1alpha1.TCPRouteStatus, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
@@ -91,16 +92,20 @@ func (c *Client) AwaitPort(ctx context.Context, target Target, listen int32, tim
 		if err != nil {
 			return false, err
 		}
-		i := slices.IndexFunc(t.TCPRoutes, func(r TCPRoute) bool { return r.Deployment.Target == target && r.Listen == listen })
+		i := slices.IndexFunc(t.TCPRoutes, func(r TCPRoute) bool { return r.Deployment.Target == target && r.TCPRoute == wanted })
 		if i < 0 { // During a PDS outage, the list comes from a cache.
 			return false, nil
 		}
 		route = t.TCPRoutes[i]
-		status = tcproute.StatusOf(route.Deployment.Status, listen)
+		d := route.Deployment
+		if d.Status.ObservedGeneration < d.Meta.Generation { // The status may describe an earlier target.
+			return false, nil
+		}
+		status = tcproute.StatusOf(d.Status, wanted.Listen)
 		return status != nil, nil
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("the route is saved, but the gateway has not opened port %d within %s: check that the controllers run and are up to date", listen, timeout)
+		err = fmt.Errorf("the route is saved, but the gateway has not opened port %d within %s: check that the controllers run and are up to date", wanted.Listen, timeout)
 	}
 	return route, status, err
 }

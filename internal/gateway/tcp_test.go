@@ -46,7 +46,7 @@ func openPort(w *world, serve func(*net.TCPConn)) *portWorld {
 	p.route = v1alpha1.TCPRoute{Listen: int32(netip.MustParseAddrPort(listen).Port()), Contract: "front", Port: w.serveTCP(serve)}
 	w.editInfra(func(i *v1alpha1.Infra) { i.Spec.TCPRoutes = []v1alpha1.TCPRoute{p.route} })
 	w.eventually(func(c *assert.CollectT) {
-		status, _ := w.gateway.ports.Status("", p.route.Listen)
+		status, _ := w.gateway.ports.Status("", p.route)
 		assert.Equal(c, tcproute.ReasonListening, status.Reason)
 	})
 	return p
@@ -165,7 +165,7 @@ func TestAPortFollowsItsGuestAndItsRoute(t *testing.T) {
 
 	p.editInfra(func(i *v1alpha1.Infra) { i.Spec.TCPRoutes = nil })
 	p.eventually(func(c *assert.CollectT) {
-		_, known := p.gateway.ports.Status("", p.route.Listen)
+		_, known := p.gateway.ports.Status("", p.route)
 		assert.False(c, known)
 	})
 	_, err = net.Dial("tcp", p.listen)

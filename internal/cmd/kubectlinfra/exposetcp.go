@@ -53,7 +53,7 @@ func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Cli
 		return err
 	}
 	var d *client.Deployment
-	var added bool
+	var replaced *v1alpha1.TCPRoute
 	r := v1alpha1.TCPRoute{Listen: cmp.Or(o.listen, o.port), Port: o.port}
 	c.AwaitFirstStatus(ctx, o.ref)
 	err = c.EditTCPRoutes(ctx, func(t *client.RouteTable) (_ *client.Deployment, err error) {
@@ -63,7 +63,7 @@ func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Cli
 		if r.Contract, err = o.contractOf(d); err != nil {
 			return nil, err
 		}
-		added, err = t.AddTCPRoute(d, r, o.listenGiven)
+		replaced, err = t.AddTCPRoute(d, r, o.listenGiven)
 		return d, err
 	})
 	if err != nil {
@@ -74,12 +74,12 @@ func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Cli
 		fmt.Fprintf(o.Err, "The route is saved. To see whether the gateway has opened port %d, run: kubectl infra expose --tcp\n", r.Listen)
 		return nil
 	}
-	route, status, err := c.AwaitPort(ctx, d.Target, r.Listen, o.timeout)
+	route, status, err := c.AwaitPort(ctx, d.Target, r, o.timeout)
 	if err != nil {
 		return err
 	}
 	if status.Reason != tcproute.ReasonListening {
-		return refusePort(ctx, f, route, status, added)
+		return refusePort(ctx, f, route, status, replaced)
 	}
 	g := client.DeclaredGuest{Deployment: route.Deployment, Contract: r.Contract}
 	for _, warning := range slices.Concat(route.Problems, contracts.PortWarnings(ctx, g, tcproute.AsRoute(r)), []string{printable.Line(status.Message), localAddressWarning}) {
@@ -94,23 +94,29 @@ func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Cli
 }
 
 // refusePort explains a port that has not opened. It removes a new route, which would otherwise open the port unannounced when it becomes free.
-func refusePort(ctx context.Context, f *factory, r client.TCPRoute, status *v1alpha1.TCPRouteStatus, added bool) error {
+// It returns a changed route to its earlier target, so that a mistake does not close a working port.
+func refusePort(ctx context.Context, f *factory, r client.TCPRoute, status *v1alpha1.TCPRouteStatus, replaced *v1alpha1.TCPRoute) error {
 	refusal := fmt.Errorf("the gateway cannot open port %d, because %s: choose another port with --listen", r.Listen, printable.Line(status.Message))
-	if !added {
+	if replaced != nil && *replaced == r.TCPRoute {
 		return refusal
 	}
 	c, err := f.quiet().client()
 	if err == nil {
 		err = c.EditTCPRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
 			d, err := t.Find(ctx, client.Reference{Target: r.Deployment.Target})
-			if err == nil {
-				client.RemoveTCPRoute(d, r.Listen)
+			if err != nil {
+				return nil, err
 			}
+			if replaced == nil {
+				client.RemoveTCPRoute(d, r.Listen)
+				return d, nil
+			}
+			_, err = t.AddTCPRoute(d, *replaced, true)
 			return d, err
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("%w; the route stays, because it could not be removed: %w", refusal, err)
+		return fmt.Errorf("%w; the route stays, because the change could not be undone: %w", refusal, err)
 	}
 	return refusal
 }

@@ -45,6 +45,9 @@ func TestExposedTCPPortOpens(t *testing.T) {
 	require.Empty(t, p.get(t, "git").Spec.TCPRoutes, "a refused port must not open later")
 
 	p.run(t, "expose", "git", taken, "--tcp", "--public", "--listen", listen) // The next command with --listen corrects it.
+	working := p.get(t, "git").Spec.TCPRoutes
+	p.refuses(t, "local guests share", "expose git "+listen+" --tcp --public --listen "+listen)
+	require.Equal(t, working, p.get(t, "git").Spec.TCPRoutes, "a refused target must not replace a working one")
 	p.run(t, "expose", "git", port)
 	for _, warnings := range []string{`(?s)the private name git.localhost also leads to.*must not trust that address`, "must not trust"} {
 		r := p.do(t.Context(), strings.Fields(open+" --listen "+listen)...)

@@ -19,14 +19,14 @@ const newPortInterval, portInterval = 200 * time.Millisecond, 10 * time.Second
 // GatewayPorts has the state of the ports that the gateway opens for TCP routes.
 type GatewayPorts interface {
 	// Status returns false if the gateway has not seen the deployment's route yet.
-	Status(deployment types.UID, listen int32) (_ v1alpha1.TCPRouteStatus, known bool)
+	Status(deployment types.UID, route v1alpha1.TCPRoute) (_ v1alpha1.TCPRouteStatus, known bool)
 }
 
 // reportTCPRoutes adds status.tcpRoutes to a decision.
 func (r *reconciler) reportTCPRoutes(k Key, d *lifecycle.Deployment, decision *lifecycle.Decision) {
 	var statuses []v1alpha1.TCPRouteStatus
 	for _, route := range d.Spec.TCPRoutes {
-		status, known := r.portStatus(k, d.UID, route.Listen)
+		status, known := r.portStatus(k, d.UID, route)
 		interval := newPortInterval
 		if known {
 			statuses = append(statuses, status)
@@ -42,15 +42,15 @@ func (r *reconciler) reportTCPRoutes(k Key, d *lifecycle.Deployment, decision *l
 	}
 }
 
-func (r *reconciler) portStatus(k Key, deployment types.UID, listen int32) (_ v1alpha1.TCPRouteStatus, known bool) {
-	refusal := v1alpha1.TCPRouteStatus{Listen: listen, Reason: tcproute.ReasonNotAllowed}
+func (r *reconciler) portStatus(k Key, deployment types.UID, route v1alpha1.TCPRoute) (_ v1alpha1.TCPRouteStatus, known bool) {
+	refusal := v1alpha1.TCPRouteStatus{Listen: route.Listen, Reason: tcproute.ReasonNotAllowed}
 	switch {
 	case k.Workspace != framework.DefaultWorkspace:
 		refusal.Message = "kcp workspaces get no ports of the gateway"
 	case r.gatewayPorts == nil:
 		refusal.Message = "the installation runs no gateway"
 	default:
-		return r.gatewayPorts.Status(deployment, listen)
+		return r.gatewayPorts.Status(deployment, route)
 	}
 	return refusal, true
 }

@@ -18,8 +18,9 @@ import (
 // portReasons has the reason of each port that a gateway has tried.
 type portReasons map[int32]string
 
-func (p portReasons) Status(_ types.UID, listen int32) (v1alpha1.TCPRouteStatus, bool) {
-	return v1alpha1.TCPRouteStatus{Listen: listen, Reason: p[listen]}, p[listen] != ""
+func (p portReasons) Status(_ types.UID, route v1alpha1.TCPRoute) (v1alpha1.TCPRouteStatus, bool) {
+	reason, known := p[route.Listen]
+	return v1alpha1.TCPRouteStatus{Listen: route.Listen, Reason: reason}, known
 }
 
 func TestStatusOfATCPRoute(t *testing.T) {

@@ -45,8 +45,8 @@ type port struct {
 	status v1alpha1.TCPRouteStatus
 	// listener is nil unless the port is open.
 	listener net.Listener
-	// claimants begins with the deployment that has the port.
-	claimants []types.UID
+	// claims begins with that of the deployment that has the port.
+	claims []Claim
 }
 
 // Claim describes a route of either kind.
@@ -58,16 +58,17 @@ type Claim struct {
 	Since time.Time
 }
 
-// Status returns false if the last call of Reconcile has not had that claim.
-func (p *Ports) Status(deployment types.UID, listen int32) (_ v1alpha1.TCPRouteStatus, known bool) {
+// Status returns false unless the last call of Reconcile has had the route with its current target.
+func (p *Ports) Status(deployment types.UID, route v1alpha1.TCPRoute) (_ v1alpha1.TCPRouteStatus, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	found := p.ports[listen]
+	found := p.ports[route.Listen]
+	isOfRoute := func(c Claim) bool { return c.Deployment == deployment && c.Target == route.Port }
 	switch {
-	case found == nil || !slices.Contains(found.claimants, deployment):
+	case found == nil || !slices.ContainsFunc(found.claims, isOfRoute):
 		return v1alpha1.TCPRouteStatus{}, false
-	case found.claimants[0] != deployment:
-		return refused(listen, tcproute.ReasonTaken, "another deployment had it first").status, true
+	case found.claims[0].Deployment != deployment:
+		return refused(route.Listen, tcproute.ReasonTaken, "another deployment had it first").status, true
 	}
 	return found.status, true
 }
@@ -90,7 +91,7 @@ func (p *Ports) Reconcile(ctx context.Context, claims []Claim, serve func(listen
 			next[c.Listen] = p.keepOrOpen(ctx, c.Listen, serve)
 			retry = retry || next[c.Listen].listener == nil
 		}
-		next[c.Listen].claimants = append(next[c.Listen].claimants, c.Deployment)
+		next[c.Listen].claims = append(next[c.Listen].claims, c)
 	}
 	for listen, old := range p.ports {
 		if old.listener != nil && (next[listen] == nil || next[listen].listener == nil) {
@@ -131,7 +132,7 @@ func (p *Ports) refusal(c Claim, earlier []Claim) *port {
 	return nil
 }
 
-// keepOrOpen returns the next state of an allowed port, without its claimants. The caller holds the lock.
+// keepOrOpen returns the next state of an allowed port, without its claims. The caller holds the lock.
 func (p *Ports) keepOrOpen(ctx context.Context, listen int32, serve func(int32, net.Conn)) *port {
 	if current := p.ports[listen]; current != nil && current.listener != nil {
 		return &port{status: current.status, listener: current.listener}

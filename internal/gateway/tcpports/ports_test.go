@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 func hangUp(_ int32, conn net.Conn) { _ = conn.Close() }
@@ -25,7 +26,7 @@ func TestOnlyAllowedPortsOpen(t *testing.T) {
 	} {
 		retry := c.ports.Reconcile(t.Context(), []Claim{{Listen: c.listen, Target: 2222}}, hangUp)
 		require.False(t, retry)
-		status, _ := c.ports.Status("", c.listen)
+		status, _ := c.ports.Status("", v1alpha1.TCPRoute{Listen: c.listen, Port: 2222})
 		require.NotEqual(t, tcproute.ReasonListening, status.Reason)
 		require.Contains(t, status.Message, message)
 	}
@@ -35,24 +36,27 @@ func TestATakenPortOpensWhenItIsFree(t *testing.T) {
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	listen := int32(other.Addr().(*net.TCPAddr).Port)
+	route := v1alpha1.TCPRoute{Listen: listen}
 	claims := []Claim{{Listen: listen}, {Deployment: "copy", Listen: listen, Since: time.Now()}}
 	p := &Ports{Address: "127.0.0.1", Allowed: []Range{Unprivileged}, Caveat: "only here"}
 	defer p.Close()
 	require.True(t, p.Reconcile(t.Context(), claims, hangUp))
-	status, _ := p.Status("", listen)
+	status, _ := p.Status("", route)
 	require.Equal(t, tcproute.ReasonTaken, status.Reason)
 
 	require.NoError(t, other.Close())
 	for range 2 {
 		require.False(t, p.Reconcile(t.Context(), claims, hangUp))
-		status, _ = p.Status("", listen)
+		status, _ = p.Status("", route)
 		require.Equal(t, []string{tcproute.ReasonListening, "127.0.0.1", "only here"}, []string{status.Reason, status.Address, status.Message})
 	}
-	status, _ = p.Status("copy", listen)
+	status, _ = p.Status("copy", route)
 	require.Equal(t, "another deployment had it first", status.Message)
+	_, known := p.Status("", v1alpha1.TCPRoute{Listen: listen, Port: 22})
+	require.False(t, known, "the gateway has not seen the new target yet")
 
 	p.Reconcile(t.Context(), nil, hangUp)
-	_, known := p.Status("", listen)
+	_, known = p.Status("", route)
 	require.False(t, known)
 	_, err = net.Dial("tcp", other.Addr().String())
 	require.Error(t, err)
