@@ -7,7 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
+
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // ErrLocked means that another process uses the data directory.
@@ -28,9 +29,9 @@ func AcquireLock(dir string) (*Lock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := filelock.Try(f, filelock.Exclusive); err != nil {
 		defer f.Close() //nolint:errcheck // nothing was written
-		if !errors.Is(err, syscall.EWOULDBLOCK) {
+		if !errors.Is(err, filelock.ErrHeld) {
 			return nil, fmt.Errorf("locking %s: %w", path, err)
 		}
 		holder := "another process"
@@ -52,8 +53,7 @@ func (l *Lock) ShareWith(child *exec.Cmd) { child.ExtraFiles = append(child.Extr
 
 // Release unlocks the data directory.
 func (l *Lock) Release() error {
-	// Closing is not enough, because a child that has not called exec yet shares the lock.
-	if err := errors.Join(syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN), l.file.Close()); err != nil {
+	if err := errors.Join(filelock.Unlock(l.file), l.file.Close()); err != nil {
 		return fmt.Errorf("releasing the data directory: %w", err)
 	}
 	return nil

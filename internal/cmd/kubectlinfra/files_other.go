@@ -8,8 +8,6 @@ import (
 	"os"
 )
 
-func lockFile(*os.File) error { return errors.ErrUnsupported }
-
 func ownedByUser(fs.FileInfo) bool { return false }
 
 // checkConfigurable always fails, because the generated configuration requires a POSIX shell.

@@ -2,6 +2,7 @@ package kubectlinfra
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
@@ -58,7 +60,7 @@ func (d sshDomain) locked(do func() error) error {
 		return err
 	}
 	defer func() { _ = lock.Close() }() // releases the lock
-	if err := lockFile(lock); err != nil {
+	if err := filelock.Await(context.Background(), lock, filelock.Exclusive); err != nil {
 		return fmt.Errorf("failed to lock %s: %w", lock.Name(), err)
 	}
 	return do()

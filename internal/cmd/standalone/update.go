@@ -10,14 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/model/updatetimer"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 const (
@@ -155,14 +153,11 @@ func awaitTurn(ctx context.Context, path string, messages io.Writer) (*os.File, 
 	if err != nil {
 		return nil, err
 	}
-	announce := sync.OnceFunc(func() { fmt.Fprintln(messages, "Waiting for the end of another update") })
-	err = wait.PollUntilContextCancel(ctx, time.Second, true, func(context.Context) (bool, error) {
-		if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
-			return true, err
-		}
-		announce()
-		return false, nil
-	})
+	err = filelock.Try(lock, filelock.Exclusive)
+	if errors.Is(err, filelock.ErrHeld) {
+		fmt.Fprintln(messages, "Waiting for the end of another update")
+		err = filelock.Await(ctx, lock, filelock.Exclusive)
+	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}

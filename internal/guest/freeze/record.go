@@ -7,11 +7,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"syscall"
-	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // These files are below /dev, which is the only file system that every kind of guest keeps in memory.
@@ -94,20 +93,14 @@ func takeLock(ctx context.Context) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	for {
-		err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			return lock, nil
-		}
-		if !errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, errors.Join(err, lock.Close())
-		}
-		select {
-		case <-ctx.Done():
-			return nil, errors.Join(fmt.Errorf("another session is stopping the guest's processes: %w", context.Cause(ctx)), lock.Close())
-		case <-time.After(10 * pollInterval):
-		}
+	err = filelock.Await(ctx, lock, filelock.Exclusive)
+	if err == nil {
+		return lock, nil
 	}
+	if ctx.Err() != nil {
+		err = fmt.Errorf("another session is stopping the guest's processes: %w", err)
+	}
+	return nil, errors.Join(err, lock.Close())
 }
 
 // endPause continues the processes if the record describes a pause. The caller holds the lock.

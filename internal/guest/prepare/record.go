@@ -6,11 +6,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"syscall"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 const (
@@ -70,10 +70,10 @@ func tryLock() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
+	switch err := filelock.Try(lock, filelock.Exclusive); {
 	case err == nil:
 		return lock, nil
-	case errors.Is(err, syscall.EWOULDBLOCK):
+	case errors.Is(err, filelock.ErrHeld):
 		return nil, lock.Close()
 	default:
 		return nil, errors.Join(err, lock.Close())

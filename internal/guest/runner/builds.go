@@ -14,10 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // buildsDir has a record for each built image, by the hash of its inputs.
@@ -87,7 +86,7 @@ func (r *Runner) build(ctx context.Context, q *project.Request, log io.Writer) e
 	if err := r.awaitDocker(ctx); err != nil {
 		return err
 	}
-	unlock, err := r.lock(ctx, imagesLock, unix.LOCK_SH)
+	unlock, err := r.lock(ctx, imagesLock, filelock.Shared)
 	if err != nil {
 		return err
 	}

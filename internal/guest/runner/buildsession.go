@@ -5,9 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // unbuilt begins the requests of a build.
@@ -16,7 +15,7 @@ func (s *session) unbuilt(ctx context.Context, q *project.Request) (result proje
 		return result, errFenced
 	}
 	if s.unlock == nil {
-		if s.unlock, err = s.lock(ctx, buildLock, unix.LOCK_EX); err != nil {
+		if s.unlock, err = s.lock(ctx, buildLock, filelock.Exclusive); err != nil {
 			return result, err
 		}
 	}

@@ -9,10 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // stagedLifetime is how long a staged revision waits for its Secret.
@@ -36,7 +35,7 @@ func (r *Runner) cleanUp(ctx context.Context) error {
 	if r.revisionOf(active) == "" {
 		return nil
 	}
-	unlock, err := r.tryLock(imagesLock, unix.LOCK_EX)
+	unlock, err := r.tryLock(imagesLock, filelock.Exclusive)
 	if unlock == nil {
 		return err
 	}
@@ -64,7 +63,7 @@ func (r *Runner) forgetExpired() {
 	if r.fenced() || r.revisionOf(active) == "" {
 		return
 	}
-	if unlock, _ := r.tryLock(imagesLock, unix.LOCK_EX); unlock != nil {
+	if unlock, _ := r.tryLock(imagesLock, filelock.Exclusive); unlock != nil {
 		defer unlock()
 		_, _ = r.forgetRevisions() // The cleanup reports the error.
 	}

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // These are the links that name revisions.
@@ -139,8 +140,8 @@ const (
 	transferLock = "transfer.lock"
 )
 
-// tryLock returns nil if another process has the lock. The argument how is unix.LOCK_SH or unix.LOCK_EX.
-func (f files) tryLock(name string, how int) (unlock func(), _ error) {
+// tryLock returns nil if another process has the lock.
+func (f files) tryLock(name string, mode filelock.Mode) (unlock func(), _ error) {
 	if err := os.MkdirAll(f.run(), 0o700); err != nil {
 		return nil, err
 	}
@@ -149,22 +150,23 @@ func (f files) tryLock(name string, how int) (unlock func(), _ error) {
 		return nil, err
 	}
 	unlock = func() {
-		_ = unix.Flock(int(file.Fd()), unix.LOCK_UN) // A child process shares the lock until it executes its program.
-		_ = file.Close()                             // The file is empty.
+		_ = filelock.Unlock(file) // Closing the file also ends the lock, but possibly later.
+		_ = file.Close()          // The file is empty.
 	}
-	if err = unix.Flock(int(file.Fd()), how|unix.LOCK_NB); err == nil {
+	err = filelock.Try(file, mode)
+	if err == nil {
 		return unlock, nil
 	}
 	unlock()
-	if errors.Is(err, unix.EWOULDBLOCK) {
+	if errors.Is(err, filelock.ErrHeld) {
 		return nil, nil
 	}
 	return nil, err
 }
 
-func (f files) lock(ctx context.Context, name string, how int) (unlock func(), _ error) {
+func (f files) lock(ctx context.Context, name string, mode filelock.Mode) (unlock func(), _ error) {
 	for {
-		if unlock, err := f.tryLock(name, how); unlock != nil || err != nil {
+		if unlock, err := f.tryLock(name, mode); unlock != nil || err != nil {
 			return unlock, err
 		}
 		if err := pause(ctx); err != nil {
@@ -175,7 +177,7 @@ func (f files) lock(ctx context.Context, name string, how int) (unlock func(), _
 
 // serviceRuns reports whether a process runs [Runner.Serve].
 func (f files) serviceRuns() bool {
-	unlock, err := f.tryLock(serviceLock, unix.LOCK_SH)
+	unlock, err := f.tryLock(serviceLock, filelock.Shared)
 	if unlock != nil {
 		unlock()
 	}

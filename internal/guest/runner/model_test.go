@@ -23,10 +23,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
-	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 var errCrash = errors.New("the runner has crashed")
@@ -281,7 +281,7 @@ func (g *guestModel) deploy(p spec, want project.Outcome) *project.Plan {
 
 // check runs the check as if the service's process were alive.
 func (g *guestModel) check() ([]string, error) {
-	unlock, err := g.tryLock(serviceLock, unix.LOCK_EX)
+	unlock, err := g.tryLock(serviceLock, filelock.Exclusive)
 	require.NoError(g.t, err)
 	defer unlock()
 	_, warnings, err := g.Check(g.t.Context(), "")

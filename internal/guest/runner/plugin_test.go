@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 var errPluginDied = errors.New("the plugin has died")
@@ -118,7 +118,7 @@ func (p *pluginModel) live() error {
 }
 
 func (p *pluginModel) report() *projectreport.Report {
-	unlock, err := p.tryLock(serviceLock, unix.LOCK_EX)
+	unlock, err := p.tryLock(serviceLock, filelock.Exclusive)
 	require.NoError(p.t, err)
 	defer unlock()
 	report, _, _ := p.Check(p.t.Context(), "")
@@ -129,7 +129,7 @@ func (p *pluginModel) Ask(ctx context.Context, q project.Request) (*project.Resu
 	if err := p.live(); err != nil {
 		return nil, err
 	}
-	unlock, err := p.tryLock(serviceLock, unix.LOCK_EX)
+	unlock, err := p.tryLock(serviceLock, filelock.Exclusive)
 	require.NoError(p.t, err)
 	defer unlock()
 	result := p.session.answer(ctx, &q, &p.output)

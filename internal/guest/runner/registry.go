@@ -10,10 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 const (
@@ -68,7 +67,7 @@ func (r *Runner) tagNames(ctx context.Context, s *service, pin, id string, crede
 // has vanished. The error says which images the next guest may lack.
 func (r *Runner) ProtectImages(ctx context.Context) error {
 	secret, _ := r.readSecret() // Public images need no credentials.
-	unlock, err := r.lock(ctx, imagesLock, unix.LOCK_SH)
+	unlock, err := r.lock(ctx, imagesLock, filelock.Shared)
 	if err != nil {
 		return err
 	}

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
-	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // ErrUpgraded means that the controller has installed another runner, which should replace this process.
@@ -44,7 +44,7 @@ func (i *inbox) notify() {
 
 // Serve reconciles the project until ctx ends, and then stops it. If it fails, the containers keep running.
 func (r *Runner) Serve(ctx context.Context, log io.Writer) error {
-	unlock, err := r.lock(ctx, serviceLock, unix.LOCK_EX)
+	unlock, err := r.lock(ctx, serviceLock, filelock.Exclusive)
 	if err != nil {
 		return err
 	}

@@ -11,10 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // stagedFile marks a revision that has not been activated since it was staged. It contains the time.
@@ -33,7 +32,7 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 	if r.fenced() {
 		return nil, errFenced
 	}
-	unlock, err := r.lock(ctx, imagesLock, unix.LOCK_SH)
+	unlock, err := r.lock(ctx, imagesLock, filelock.Shared)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +91,7 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 
 // preview returns the plan for a Secret without a pull, so it does not know the images of new references.
 func (r *Runner) preview(ctx context.Context, secret project.Secret, log io.Writer) (*project.Plan, error) {
-	unlock, err := r.lock(ctx, imagesLock, unix.LOCK_SH)
+	unlock, err := r.lock(ctx, imagesLock, filelock.Shared)
 	if err != nil {
 		return nil, err
 	}

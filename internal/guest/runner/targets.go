@@ -13,9 +13,8 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
@@ -235,7 +234,7 @@ func byPath(index []copiedFile) map[string]*copiedFile {
 
 // refreshIndex stores new times of the same files, if that is possible. It only spares the next deploy from reading those files.
 func (r *Runner) refreshIndex(d *destination) {
-	unlock, _ := r.tryLock(transferLock, unix.LOCK_EX)
+	unlock, _ := r.tryLock(transferLock, filelock.Exclusive)
 	if unlock == nil {
 		return
 	}

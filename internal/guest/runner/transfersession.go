@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
-	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
@@ -90,7 +90,7 @@ func (s *session) surveyTarget(ctx context.Context, target project.Target) (proj
 
 // asOwner runs a step that changes the spool. It ends the step when another session begins a transfer.
 func (s *session) asOwner(ctx context.Context, step func(context.Context) error) error {
-	unlock, err := s.lock(ctx, transferLock, unix.LOCK_EX)
+	unlock, err := s.lock(ctx, transferLock, filelock.Exclusive)
 	if err != nil {
 		return err
 	}
@@ -290,7 +290,7 @@ const spoolLifetime = 7 * 24 * time.Hour
 
 // forgetSpools deletes the transfers that nobody has continued.
 func (r *Runner) forgetSpools() error {
-	unlock, err := r.tryLock(transferLock, unix.LOCK_EX)
+	unlock, err := r.tryLock(transferLock, filelock.Exclusive)
 	if unlock == nil {
 		return err
 	}

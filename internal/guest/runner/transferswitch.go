@@ -17,6 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
@@ -39,7 +40,7 @@ func (r *Runner) applyTransfers(ctx context.Context, old, v *revision) (warnings
 
 // applyTransfer leaves a mount alone that has become data since its transfer began.
 func (r *Runner) applyTransfer(ctx context.Context, old, v *revision, key string) (isData bool, _ error) {
-	unlock, err := r.lock(ctx, transferLock, unix.LOCK_EX)
+	unlock, err := r.lock(ctx, transferLock, filelock.Exclusive)
 	if err != nil {
 		return false, err
 	}

@@ -21,7 +21,7 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // ErrRefused means that the host's kernel or its configuration does not allow a sandbox.
@@ -122,15 +122,12 @@ func prepare(dir string, ids ids) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("guest's lock: %w", err)
 	}
-	held := make(chan error, 1)
-	go func() { held <- unix.Flock(int(lock.Fd()), unix.LOCK_EX) }()
-	select {
-	case err := <-held:
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("guest's lock: %w", err), lock.Close())
-		}
-	case <-time.After(lockTime):
-		return nil, ErrRunning // the file stays open, because the goroutine is still waiting for the lock
+	err = filelock.Within(lockTime, lock, filelock.Exclusive)
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, errors.Join(ErrRunning, lock.Close())
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("guest's lock: %w", err), lock.Close())
 	}
 	for name, mode := range guestDirs {
 		path := filepath.Join(dir, name)

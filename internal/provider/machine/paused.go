@@ -1,12 +1,13 @@
 package machine
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // pausedFile is locked while the machine is paused. Unlike a write to the file, a lock works on a
@@ -35,11 +36,12 @@ func OpenPauseMarker(dir string) (PauseMarker, error) {
 
 // Set changes the result of [Paused].
 func (m PauseMarker) Set(paused bool) {
-	how := unix.LOCK_UN
+	// A failure affects only the result of Paused.
 	if paused {
-		how = unix.LOCK_EX
+		_ = filelock.Await(context.Background(), m.File, filelock.Exclusive)
+	} else {
+		_ = filelock.Unlock(m.File)
 	}
-	_ = unix.Flock(int(m.Fd()), how) // A failure affects only the result of Paused.
 }
 
 // Paused reports whether the machine in a guest's directory is paused because the host's disk is full.
@@ -49,5 +51,5 @@ func Paused(dir string) bool {
 		return false
 	}
 	defer f.Close() //nolint:errcheck // only locked
-	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
+	return errors.Is(filelock.Try(f, filelock.Shared), filelock.ErrHeld)
 }

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // StateDir is the only part of a guest's directory that the machine's user owns.
@@ -24,14 +24,14 @@ func Hold(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	held := make(chan error, 1)
-	go func() { held <- unix.Flock(int(lock.Fd()), unix.LOCK_EX) }()
-	select {
-	case err := <-held:
-		return lock, err
-	case <-time.After(lockTime):
-		return nil, errors.New("a machine is already running in this directory") // the goroutine still uses the file
+	err = filelock.Within(lockTime, lock, filelock.Exclusive)
+	if errors.Is(err, filelock.ErrHeld) {
+		err = errors.New("a machine is already running in this directory")
 	}
+	if err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
 }
 
 // PowerCutFile is a marker in the state directory. It shows that the machine was killed because its

@@ -8,16 +8,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
-	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
-
-// lockPause is the interval between attempts to acquire a lock that another controller holds.
-const lockPause = 20 * time.Millisecond
 
 // deploymentDir is the directory that contains a deployment's ledger and guests.
 type deploymentDir struct {
@@ -118,18 +114,8 @@ func lockFile(ctx context.Context, path string) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	for {
-		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return func() { _ = f.Close() }, nil // nothing was written
-		}
-		if !errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, errors.Join(fmt.Errorf("lock: %w", err), f.Close())
-		}
-		select {
-		case <-ctx.Done():
-			return nil, errors.Join(fmt.Errorf("lock: %w", context.Cause(ctx)), f.Close())
-		case <-time.After(lockPause):
-		}
+	if err := filelock.Await(ctx, f, filelock.Exclusive); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock: %w", err), f.Close())
 	}
+	return func() { _ = f.Close() }, nil // nothing was written
 }

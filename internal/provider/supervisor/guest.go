@@ -14,6 +14,7 @@ import (
 
 	agent "socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -150,15 +151,11 @@ func (g *guest) awaitUnlocked() error {
 		return err
 	}
 	defer lock.Close() //nolint:errcheck // nothing was written
-	for deadline := time.Now().Add(killAfter); ; time.Sleep(time.Millisecond) {
-		err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if !errors.Is(err, syscall.EWOULDBLOCK) {
-			return err
-		}
-		if time.Now().After(deadline) {
-			return errors.New("a process of the guest is still running")
-		}
+	err = filelock.Within(killAfter, lock, filelock.Exclusive)
+	if errors.Is(err, filelock.ErrHeld) {
+		return errors.New("a process of the guest is still running")
 	}
+	return err
 }
 
 // changedSeed returns the seed files that are missing or outdated. The guest's process reads the

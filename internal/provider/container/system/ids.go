@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // hostDir has the locks of the ID ranges, which all installations on this host share.
@@ -48,7 +48,7 @@ func allocateIDs() (idRange, error) {
 		if err != nil {
 			return idRange{}, err
 		}
-		if unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+		if filelock.Try(lock, filelock.Exclusive) == nil {
 			return idRange{first, lock}, nil
 		}
 		_ = lock.Close() // nothing was written

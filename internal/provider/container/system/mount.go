@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"time"
 
 	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // lockDisk opens a disk, and waits until no loop device uses it. A loop device keeps the lock of the descriptor
@@ -18,16 +19,10 @@ func lockDisk(ctx context.Context, path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	for {
-		err := unix.Flock(int(disk.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return disk, nil
-		}
-		if !errors.Is(err, unix.EWOULDBLOCK) || ctx.Err() != nil {
-			return nil, errors.Join(fmt.Errorf("the disk is still mounted: %w", err), disk.Close())
-		}
-		time.Sleep(20 * time.Millisecond)
+	if err := filelock.Await(ctx, disk, filelock.Exclusive); err != nil {
+		return nil, errors.Join(fmt.Errorf("the disk is still mounted: %w", err), disk.Close())
 	}
+	return disk, nil
 }
 
 func freeLoopDevice() (*os.File, error) {

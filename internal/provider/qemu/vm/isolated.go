@@ -1,11 +1,12 @@
 package vm
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
+	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
 // isolatedFile is a file that infra-vm locks to show that it has the current isolation features.
@@ -22,7 +23,7 @@ func markIsolated(dir, accelerator string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX); err != nil {
+	if err := filelock.Await(context.Background(), f, filelock.Exclusive); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
@@ -36,7 +37,7 @@ func Outdated(dir string) bool {
 		return errors.Is(err, os.ErrNotExist)
 	}
 	defer f.Close() //nolint:errcheck // only locked
-	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) == nil
+	return filelock.Try(f, filelock.Shared) == nil
 }
 
 // emulatedFile exists if the machine last started without KVM.
