@@ -9,6 +9,7 @@ import (
 	"net/url"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 const (
@@ -120,7 +121,7 @@ func (c *Client) fetchCAR(ctx context.Context, cl *call, use func(*carproof.Bloc
 		if !errors.Is(err, ErrIncomplete) || attempt >= carAttempts {
 			return err
 		}
-		if sleep(ctx, c.rpc.clock, readBackoff(attempt)) != nil {
+		if sleep.On(ctx, c.rpc.clock, readBackoff(attempt)) != nil {
 			return err
 		}
 	}

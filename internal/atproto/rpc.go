@@ -22,6 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 // rpc sends XRPC calls to one host. It handles the request budget, credentials, timeouts, retries
@@ -94,7 +95,7 @@ func (r *rpc) call(ctx context.Context, c *call) error {
 		if err == nil || c.post || attempt >= r.attempts || !errors.As(err, &retryable) {
 			return err
 		}
-		if sleep(ctx, r.clock, readBackoff(attempt)) != nil {
+		if sleep.On(ctx, r.clock, readBackoff(attempt)) != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 // PublicJetstream is the Jetstream that Bluesky operates for everyone.
@@ -176,8 +177,10 @@ func (a *Auto) poll(ctx context.Context) {
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { p.run(ctx) })
-	for pause := firstProbe; sleep(ctx, a.o.Clock, pause) && !a.quiet(ctx); {
-		pause = min(2*pause, lastProbe)
+	for pause := firstProbe; ; pause = min(2*pause, lastProbe) {
+		if sleep.On(ctx, a.o.Clock, pause) != nil || a.quiet(ctx) {
+			return
+		}
 	}
 }
 
@@ -209,7 +212,7 @@ func (a *Auto) quiet(ctx context.Context) bool {
 			left = min(left-cost, a.spend(cost))
 		}
 	}()
-	quiet := sleep(ctx, a.o.Clock, probeDuration)
+	quiet := sleep.On(ctx, a.o.Clock, probeDuration) == nil
 	cancel()
 	<-busy
 	return quiet

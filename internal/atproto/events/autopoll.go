@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 const (
@@ -142,7 +143,7 @@ func (p *poller) follow(ctx context.Context, r *polledRepo) {
 		p.finish(r, rev, err)
 		if err != nil {
 			klog.FromContext(ctx).V(2).Info("Failed to poll a repository", "did", r.did, "err", err)
-			if !sleep(ctx, p.o.Clock, atproto.RetryAfter(err)+activeInterval) {
+			if sleep.On(ctx, p.o.Clock, atproto.RetryAfter(err)+activeInterval) != nil {
 				return
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/util/awake"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 // FirehoseOptions configures NewFirehose.
@@ -96,7 +97,7 @@ func (f *Firehose) Run(ctx context.Context) error {
 		}
 		pause := wait.pause()
 		log.V(2).Info("Firehose disconnected", "err", err, "retryIn", pause)
-		sleep(ctx, f.o.Clock, pause)
+		_ = sleep.On(ctx, f.o.Clock, pause) // The loop checks the context.
 	}
 	return nil
 }
@@ -169,7 +170,7 @@ func (f *Firehose) scheduleGap(ctx context.Context, reason string) (stop func())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if sleep(ctx, f.o.Clock, gapDelay) {
+		if sleep.On(ctx, f.o.Clock, gapDelay) == nil {
 			f.hub.gapAll(reason)
 		}
 	}()

@@ -14,6 +14,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/util/awake"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 // JetstreamOptions configures NewJetstream.
@@ -93,7 +94,7 @@ func (j *Jetstream) Run(ctx context.Context) error {
 		}
 		pause := wait.pause()
 		log.V(2).Info("Jetstream disconnected", "err", err, "retryIn", pause)
-		sleep(ctx, j.o.Clock, pause)
+		_ = sleep.On(ctx, j.o.Clock, pause) // The loop checks the context.
 	}
 	return nil
 }

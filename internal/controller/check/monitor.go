@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/guest/client/httpprobe"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -144,7 +145,7 @@ func (m *monitor) runCheck(ctx context.Context, i int, startingSince time.Time) 
 		t.Gap = MonitorStarted
 	}
 	var failingSince time.Time
-	for next := startingSince.Add(seconds(check.InitialDelaySeconds)); sleepUntil(ctx, next); {
+	for next := startingSince.Add(seconds(check.InitialDelaySeconds)); sleep.For(ctx, time.Until(next)) == nil; {
 		began := time.Now()
 		next = began.Add(retryInterval)
 		err := m.attempt(ctx, func(g Guest) error {
@@ -214,7 +215,7 @@ func (m *monitor) watchPort(ctx context.Context, i int) {
 		}
 		return nil
 	}
-	for next := time.Now(); sleepUntil(ctx, next); {
+	for next := time.Now(); sleep.For(ctx, time.Until(next)) == nil; {
 		next = time.Now().Add(seconds(defaultPeriodSeconds))
 		if err := m.attempt(ctx, listens); err == nil || errors.Is(err, client.ErrPortClosed) || errors.Is(err, errSpeaksTLS) {
 			t.SpeaksTLS = errors.Is(err, errSpeaksTLS)
@@ -264,13 +265,4 @@ func (m *monitor) Results() (checks, ports []Result) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Clone(m.checks), slices.Clone(m.ports)
-}
-
-// sleepUntil returns false if ctx has ended.
-func sleepUntil(ctx context.Context, t time.Time) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(time.Until(t)):
-	}
-	return ctx.Err() == nil
 }

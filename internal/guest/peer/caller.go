@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 const (
@@ -60,7 +61,12 @@ func (n *Network) syncTunnels() {
 }
 
 func (t *tunnel) run(key ssh.Signer) {
-	for lost := time.Now(); t.ctx.Err() == nil; sleep(t.ctx, min(max(time.Since(lost)/4, retryInterval), maxLoginDelay)) {
+	lost := time.Now()
+	pause := func() error {
+		delay := max(time.Since(lost)/4, retryInterval)
+		return sleep.For(t.ctx, min(delay, maxLoginDelay))
+	}
+	for ended := t.ctx.Err(); ended == nil; ended = pause() {
 		ctx, cancel := context.WithTimeout(t.ctx, loginTimeout)
 		login, err := client.Dial(ctx, client.Config{Endpoint: t.endpoint, User: guest.PeerUser, HostKeys: t.hostKeys, Signer: key})
 		cancel()
@@ -116,7 +122,7 @@ func (n *Network) accept(ctx context.Context, r route, listener *net.TCPListener
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil: // too many open files
-			sleep(ctx, retryInterval)
+			_ = sleep.For(ctx, retryInterval) // The loop checks the context.
 		default:
 			go n.call(ctx, r, conn)
 		}
@@ -130,7 +136,7 @@ func (n *Network) call(ctx context.Context, r route, conn *net.TCPConn) {
 	resetWith(ctx, conn)
 	waiting := time.AfterFunc(patience, cancel)
 	defer waiting.Stop()
-	for ; ctx.Err() == nil; sleep(ctx, retryInterval) {
+	for ended := ctx.Err(); ended == nil; ended = sleep.For(ctx, retryInterval) {
 		login := n.loginTo(r.target)
 		if login == nil {
 			continue
@@ -151,11 +157,4 @@ func (n *Network) loginTo(target string) *client.Client {
 		return t.login.Load()
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

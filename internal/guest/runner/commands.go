@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 // deliveryTimeout is how long an update waits for its Secret.
@@ -74,7 +75,7 @@ func (r *Runner) Again(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, deliveryTimeout, errors.New("the guest has not begun the update"))
 	defer cancel()
 	for err == nil && exists(r.run("requests", id)) {
-		err = pause(ctx)
+		err = sleep.For(ctx, pollInterval)
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 // These are the links that name revisions.
@@ -169,7 +170,7 @@ func (f files) lock(ctx context.Context, name string, mode filelock.Mode) (unloc
 		if unlock, err := f.tryLock(name, mode); unlock != nil || err != nil {
 			return unlock, err
 		}
-		if err := pause(ctx); err != nil {
+		if err := sleep.For(ctx, pollInterval); err != nil {
 			return nil, err
 		}
 	}
@@ -186,16 +187,5 @@ func (f files) serviceRuns() bool {
 
 // pollInterval is the interval at which a command looks for the service's progress.
 const pollInterval = 25 * time.Millisecond
-
-func pause(ctx context.Context) error { return sleep(ctx, pollInterval) }
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
-}
 
 func diskFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }

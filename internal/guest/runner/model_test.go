@@ -27,6 +27,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 var errCrash = errors.New("the runner has crashed")
@@ -89,7 +90,7 @@ func memoryDir(t *testing.T) string {
 
 // replaceGuest starts a new guest with the data and the Secret of the last one.
 func (g *guestModel) replaceGuest() {
-	next := &Runner{files: files{root: memoryDir(g.t), beforeWrite: g.step}, resolve: g.resolve, sleep: sleep, probe: g.visit, journal: io.Discard}
+	next := &Runner{files: files{root: memoryDir(g.t), beforeWrite: g.step}, resolve: g.resolve, sleep: sleep.For, probe: g.visit, journal: io.Discard}
 	next.fenced, next.now = func() bool { return false }, func() time.Time { return g.now }
 	next.space = func() (free, total int64) { return 5<<30 - g.filled.Load(), 10 << 30 }
 	next.identify = func(ctx context.Context, name, _ string, auth docker.Auth) (string, error) {

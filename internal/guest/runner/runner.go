@@ -10,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 // engine is [docker.Client].
@@ -72,7 +73,7 @@ func New() *Runner {
 	r := &Runner{
 		files: files{root: "/", beforeWrite: func() error { return nil }}, docker: docker.New(),
 		resolve: resolveInRegistry, identify: identifyInRegistry,
-		fenced: freeze.Fenced, now: time.Now, space: diskSpace, sleep: sleep, probe: probeRoute, journal: io.Discard,
+		fenced: freeze.Fenced, now: time.Now, space: diskSpace, sleep: sleep.For, probe: probeRoute, journal: io.Discard,
 	}
 	r.takeOver = r.replaceScript
 	return r

@@ -17,6 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 // connect starts a session, and returns a function that sends a request.
@@ -65,7 +66,7 @@ func TestNewSecretEndsAnAttemptThatHangs(t *testing.T) {
 	g.deliver(hanging)
 	defer g.serve()()
 	for !strings.Contains(text(g.run("log")), "Pulling") {
-		require.NoError(t, pause(t.Context()))
+		require.NoError(t, sleep.For(t.Context(), pollInterval))
 	}
 	ask := g.connect()
 	require.Equal(t, project.Succeeded, ask(project.Request{Operation: project.Stage, Secret: next}).Outcome)

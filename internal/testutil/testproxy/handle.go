@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 const stream = "com.atproto.sync.subscribeRepos"
@@ -35,7 +37,7 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 		}
 		hangUp(w)
 	case Slow:
-		if pause(r.Context(), f.Delay) {
+		if sleep.For(r.Context(), f.Delay) == nil {
 			p.forward(w, r, pass)
 		}
 	case Status500:

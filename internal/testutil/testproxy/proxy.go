@@ -1,7 +1,6 @@
 package testproxy
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -256,16 +255,4 @@ func (p *Proxy) streamMode() (StreamMode, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mode, p.modes
-}
-
-// pause waits for d. It returns false if ctx is canceled first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }
