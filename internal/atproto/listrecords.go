@@ -66,7 +66,7 @@ func (c *Client) listed(ctx context.Context, collection string, r recordOutput) 
 	rkey, ok := strings.CutPrefix(r.URI, "at://"+c.cfg.DID+"/"+collection+"/")
 	key := Key{Collection: collection, RKey: rkey}
 	if !ok || checkKey(key) != nil {
-		return ListedRecord{}, fmt.Errorf("%w: record %s in the list of %s", ErrBadData, clip(r.URI), c.cfg.DID)
+		return ListedRecord{}, fmt.Errorf("%w: record %s in the list of %s", ErrBadData, loggable(r.URI), c.cfg.DID)
 	}
 	if rec, ok := decodeJSON(r); ok {
 		return ListedRecord{RKey: rkey, Record: *rec}, nil

@@ -270,7 +270,7 @@ func (r *rpc) responseError(c *call, resp *http.Response) error {
 	if c.secret {
 		eb.Message = ""
 	}
-	xe := &XRPCError{Method: c.method.String(), Host: r.host, Status: resp.StatusCode, Name: clip(eb.Name), Message: clip(eb.Message)}
+	xe := &XRPCError{Method: c.method.String(), Host: r.host, Status: resp.StatusCode, Name: loggable(eb.Name), Message: loggable(eb.Message)}
 	xe.kind = classify(xe, c.write, resp.Header, r.clock.Now())
 	xe.dpop = resp.Request != nil && resp.Request.Header.Get("DPoP") != ""
 	xe.needsNonce = xe.dpop && strings.Contains(eb.Name+resp.Header.Get("WWW-Authenticate"), "use_dpop_nonce")

@@ -16,7 +16,7 @@ import (
 // could not be resolved.
 func VerifySignature(ctx context.Context, keys KeyResolver, did string, commit *repo.Commit) error {
 	if commit.DID != did {
-		return fmt.Errorf("%w: the commit belongs to %q, not to %s", ErrBadData, clip(commit.DID), did)
+		return fmt.Errorf("%w: the commit belongs to %q, not to %s", ErrBadData, loggable(commit.DID), did)
 	}
 	var err error
 	for _, fresh := range []bool{false, true} {

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // XRPCError is an error response from a PDS. It wraps the corresponding sentinel error.
@@ -129,17 +130,14 @@ func renewable(err error) bool {
 	return errors.As(err, &xe) && errors.Is(xe.kind, ErrUnauthorized) && xe.Status != http.StatusForbidden
 }
 
-// clip truncates text from a PDS and replaces unprintable characters, so that the text is safe to
+// loggable truncates text from a PDS and replaces unprintable characters, so that the text is safe to
 // log.
-func clip(s string) string {
-	const most = 300
-	if len(s) > most {
-		s = s[:most] + "…"
-	}
-	return strings.ToValidUTF8(strings.Map(func(r rune) rune {
+func loggable(s string) string {
+	printed := strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
-	}, s), "�")
+	}, s)
+	return printable.Truncate(printed, 300)
 }

@@ -77,10 +77,10 @@ func TestRetryAfter(t *testing.T) {
 }
 
 func TestClipKeepsLogLinesWhole(t *testing.T) {
-	if got := clip("a\nb\x00c\xff"); strings.ContainsAny(got, "\n\x00") || got != strings.ToValidUTF8(got, "") {
-		t.Errorf("clip = %q, want valid UTF-8 without control characters", got)
+	if got := loggable("a\nb\x00c\xff"); strings.ContainsAny(got, "\n\x00") || got != strings.ToValidUTF8(got, "") {
+		t.Errorf("loggable = %q, want valid UTF-8 without control characters", got)
 	}
-	if got := clip(strings.Repeat("x", 1000)); len(got) > 310 {
-		t.Errorf("clip returned %d bytes, want at most 310", len(got))
+	if got := loggable(strings.Repeat("x", 1000)); len(got) > 310 {
+		t.Errorf("loggable returned %d bytes, want at most 310", len(got))
 	}
 }

@@ -16,7 +16,7 @@ const maxText = 2000
 
 // text turns untrusted text into one bounded line. Every text that the page displays passes through it.
 func text(s string) string {
-	return printable.Truncate(printable.Line(strings.ReplaceAll(s, "\n", " ")), maxText)
+	return printable.Excerpt(strings.ReplaceAll(s, "\n", " "), maxText)
 }
 
 // add appends a row with untrusted cells.

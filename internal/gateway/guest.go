@@ -162,7 +162,7 @@ func (g *guest) report(err error) {
 	default:
 		loginResults.WithLabelValues("failure").Inc()
 		if !g.failed {
-			klog.FromContext(g.ctx).Info("The gateway cannot log in to a guest", "err", printable.Truncate(printable.Line(err.Error()), 300))
+			klog.FromContext(g.ctx).Info("The gateway cannot log in to a guest", "err", printable.Excerpt(err.Error(), 300))
 		}
 	}
 	g.failed = err != nil

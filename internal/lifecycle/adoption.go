@@ -37,7 +37,7 @@ func AdoptionMeta(d *Deployment, contract string, existing []v1alpha1.ComputeCon
 	// name on the API server before it requests a guest. It will therefore find the adopted guest,
 	// and will not request a second one.
 	for slices.ContainsFunc(existing, func(cc v1alpha1.ComputeContract) bool { return cc.Name == object.Name }) {
-		object.Name = shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, object.Name+"/adopted")
+		object.Name = hashedName(plainName(d, contract), validation.DNS1123SubdomainMaxLength, object.Name+"/adopted")
 	}
 	spec := adoptedSpec(d, c)
 	object.Annotations[v1alpha1.AnnotationRequested], object.Annotations[v1alpha1.AnnotationBaseline] = fingerprint(spec), spec.Baseline()

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -254,10 +255,7 @@ func explained(results []result, so func(result) bool, known func(result) string
 		if !so(r) {
 			continue
 		}
-		why := known(r)
-		if len(why) > shownWhy {
-			why = strings.ToValidUTF8(why[:shownWhy], "") + "…"
-		}
+		why := printable.Truncate(known(r), shownWhy)
 		if why != "" {
 			why = " (" + why + ")"
 		}

@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -52,7 +53,7 @@ func (s step) rememberData() v1alpha1.ContractDataStatus {
 			return b.Kind != v1alpha1.BackupClaim && b.Generation > compute.Data(cc).Generation
 		})
 		if loss := finalBackupFailure(cc); loss != "" && (!overtaken || !compute.Claimed(cc)) {
-			out.FinalBackupFailure = truncateMessage(loss)
+			out.FinalBackupFailure = printable.Prefix(loss, maxMessage)
 		}
 	}
 	return out

@@ -6,6 +6,7 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -35,7 +36,7 @@ func admissible(s v1alpha1.ContractStatus) v1alpha1.ContractStatus {
 	if !isRecord(s.Receipt) {
 		s.Receipt = ""
 	}
-	s.Message = truncateMessage(s.Message)
+	s.Message = printable.Prefix(s.Message, maxMessage)
 	return s
 }
 

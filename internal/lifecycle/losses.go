@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/health"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -70,7 +71,7 @@ func (s step) appendLoss(losses []v1alpha1.GuestLoss, cc *v1alpha1.ComputeContra
 		return losses
 	}
 	loss := v1alpha1.GuestLoss{
-		Contract: s.name, Award: truncate(recovery.KeyOf(attempt), maxAward), Reason: reason, KeptUntil: cc.Status.KeptUntil,
+		Contract: s.name, Award: printable.Prefix(recovery.KeyOf(attempt), maxAward), Reason: reason, KeptUntil: cc.Status.KeptUntil,
 		Since: ptr.Deref(cc.Status.HeldAt, cc.CreationTimestamp), At: ptr.Deref(attempt.ClosedAt, metav1.NewTime(s.Now).Rfc3339Copy()),
 	}
 	if last := compute.LastIntactBackup(cc); !last.IsZero() {

@@ -27,7 +27,7 @@ func ContractName(d *Deployment, contract string) string {
 // contract "b-c". A deleted owner may also have left a ComputeContract behind. The hash covers the
 // deployment's UID and the contract's name, so the result is unique.
 func HashedName(d *Deployment, contract string) string {
-	return shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, string(d.UID)+"/"+contract)
+	return hashedName(plainName(d, contract), validation.DNS1123SubdomainMaxLength, string(d.UID)+"/"+contract)
 }
 
 // NextName returns the name for a replacement ComputeContract. Successive replacements alternate
@@ -37,7 +37,7 @@ func NextName(d *Deployment, contract, replaces string) string {
 	if name := HashedName(d, contract); name != replaces {
 		return name
 	}
-	return shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, string(d.UID)+"/"+contract+"/next")
+	return hashedName(plainName(d, contract), validation.DNS1123SubdomainMaxLength, string(d.UID)+"/"+contract+"/next")
 }
 
 func plainName(d *Deployment, contract string) string {
@@ -48,8 +48,8 @@ func plainName(d *Deployment, contract string) string {
 	return prefix + d.Name + "-" + contract
 }
 
-// shorten appends a hash of text to name, and truncates name to fit the limit.
-func shorten(name string, limit int, text string) string {
+// hashedName appends a hash of text to name, and truncates name to fit the limit.
+func hashedName(name string, limit int, text string) string {
 	sum := sha256.Sum256([]byte(text))
 	keep := limit - 1 - hashLen
 	if len(name) < keep {

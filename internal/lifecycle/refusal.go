@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/health"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -62,7 +63,7 @@ func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.E
 	if len(names) > 0 {
 		ours += joinNames(names) + ": "
 	}
-	next := condition(v1alpha1.ConditionContractsAdmitted, false, first.Reason, truncateMessage(ours+d.hideSecrets(first.Text)), d.Generation, now)
+	next := condition(v1alpha1.ConditionContractsAdmitted, false, first.Reason, printable.Prefix(ours+d.hideSecrets(first.Text), maxMessage), d.Generation, now)
 	if last := meta.FindStatusCondition(status.Conditions, next.Type); last != nil && last.ObservedGeneration == next.ObservedGeneration && status.RefusedAction != "" {
 		same := last.Reason == next.Reason && strings.HasPrefix(last.Message, ours) && shape(last.Message) == shape(next.Message)
 		if same || now.Before(last.LastTransitionTime.Add(refusalUpdateInterval)) {

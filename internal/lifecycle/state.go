@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/fault"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -50,7 +51,7 @@ func (o *Observed) reportStates(out *Decision) {
 		limit := min(maxMessage, maxStateMessages/2/len(out.results))
 		g := o.guestState(r, &out.Status)
 		g.Contract, g.Doubt, g.Since = r.name, r.doubt, now
-		g.Reason, g.Message = truncate(g.Reason, maxWord), truncate(g.Message, limit)
+		g.Reason, g.Message = printable.Prefix(g.Reason, maxWord), printable.Prefix(g.Message, limit)
 		was := cmp.Or(o.Deployment.Status.StateOf(r.name), &v1alpha1.GuestStatus{})
 		if o.waitsForHost(r) {
 			g.WaitingSince = cmp.Or(was.WaitingSince, &now)
@@ -62,11 +63,11 @@ func (o *Observed) reportStates(out *Decision) {
 			g.Since = was.Since
 		}
 		if !terminal(r.phase()) {
-			g.EndsAt, g.Price = endOf(r.current, out.Status.ExpiresAt), truncate(compute.Price(r.current), maxWord)
+			g.EndsAt, g.Price = endOf(r.current, out.Status.ExpiresAt), printable.Prefix(compute.Price(r.current), maxWord)
 		}
 		if c := r.moving(); c != nil {
 			g.Move = &v1alpha1.MoveStatus{
-				Reason: c.Reason, Step: int32(moveSteps[c.Reason]), Blocked: c.Status == metav1.ConditionFalse, Message: truncate(c.Message, limit),
+				Reason: c.Reason, Step: int32(moveSteps[c.Reason]), Blocked: c.Status == metav1.ConditionFalse, Message: printable.Prefix(c.Message, limit),
 			}
 		}
 		out.Status.States = append(out.Status.States, g)

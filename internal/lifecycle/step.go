@@ -1,13 +1,12 @@
 package lifecycle
 
 import (
-	"strings"
-
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -361,7 +360,7 @@ func (s step) vanished() result {
 
 // show returns a result with the given phase. It preserves the winner and the receipt of the current request.
 func (s step) show(p v1alpha1.ContractPhase, message string) result {
-	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Message: truncateMessage(message)}
+	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Message: printable.Prefix(message, maxMessage)}
 	wasRequested := s.last != nil && s.phase() != v1alpha1.ContractPhaseStaged
 	if wasRequested && (terminal(p) || active(p)) {
 		next.Winner, next.Receipt = s.last.Winner, s.last.Receipt
@@ -374,7 +373,7 @@ func (s step) show(p v1alpha1.ContractPhase, message string) result {
 
 // mirror returns a result with the given phase and the ComputeContract's winner, receipt and message.
 func (s step) mirror(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) result {
-	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Winner: cc.Status.Winner, Message: truncateMessage(cc.Status.Message)}
+	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Winner: cc.Status.Winner, Message: printable.Prefix(cc.Status.Message, maxMessage)}
 	if next.Message == "" {
 		next.Message = scriptFailure(cc, p)
 	}
@@ -400,11 +399,4 @@ func scriptFailure(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) strin
 		return messagePrepare
 	}
 	return ""
-}
-
-func truncateMessage(message string) string { return truncate(message, maxMessage) }
-
-// truncate shortens a text to a number of bytes of valid UTF-8.
-func truncate(text string, limit int) string {
-	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
 }

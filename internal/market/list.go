@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // These constants limit one call of ListLimited, because another account's PDS can return pages
@@ -35,7 +36,7 @@ func ListLimited(ctx context.Context, c *atproto.Client, collection string) (rec
 		for _, r := range page {
 			encoded, err := json.Marshal(r.Value)
 			if err != nil {
-				return nil, false, fmt.Errorf("record %q: %w", clip(r.RKey), err)
+				return nil, false, fmt.Errorf("record %q: %w", printable.Value(r.RKey), err)
 			}
 			if size += len(r.RKey) + len(r.CID) + len(encoded); size > maxListBytes {
 				return records, false, nil

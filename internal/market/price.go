@@ -32,11 +32,11 @@ func ReadPrice(p *socialweb.MarketBid_Price) (Price, error) {
 	per, ok := hours[p.Per]
 	switch {
 	case !amounts.MatchString(p.Amount):
-		return Price{}, fmt.Errorf("amount %q: not a number like 0.05", clip(p.Amount))
+		return Price{}, fmt.Errorf("amount %q: not a number like 0.05", printable.Value(p.Amount))
 	case !ok:
-		return Price{}, fmt.Errorf("per %q: must be hour, day or month", clip(p.Per))
+		return Price{}, fmt.Errorf("per %q: must be hour, day or month", printable.Value(p.Per))
 	case !currencies.MatchString(p.Currency):
-		return Price{}, fmt.Errorf("currency %q: must be three letters, like EUR", clip(p.Currency))
+		return Price{}, fmt.Errorf("currency %q: must be three letters, like EUR", printable.Value(p.Currency))
 	}
 	amount, _ := new(big.Rat).SetString(p.Amount)
 	if amount.Sign() == 0 {
@@ -68,6 +68,3 @@ func (p Price) String() string {
 	amount := strings.TrimRight(strings.TrimRight(p.PerHour.FloatString(6), "0"), ".")
 	return amount + " " + p.Currency + "/hour"
 }
-
-// clip truncates untrusted text for an error message.
-func clip(s string) string { return printable.Truncate(s, 80) }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
@@ -31,7 +32,7 @@ var (
 func ParsePrice(s string) (Price, error) {
 	p, err := ParsePriceText(cmp.Or(s, "0"))
 	if err != nil {
-		return Price{}, fmt.Errorf("price %q: %w", clip(s), err)
+		return Price{}, fmt.Errorf("price %q: %w", printable.Value(s), err)
 	}
 	return ReadPrice(p)
 }

@@ -55,7 +55,7 @@ func Notes(w *Workspace, now time.Time) (notes []Problem) {
 			s := Subject{d.GuestName(g.Contract, false), d.Kind.Name, d.Name, g.Contract}
 			for _, r := range noteRules {
 				if note := s.firstMatch([]rule{r}, g.Current.Status.Conditions, now); note != nil {
-					note.Message = printable.Truncate(printable.Line(note.Message), maxMessage)
+					note.Message = printable.Excerpt(note.Message, maxMessage)
 					notes = append(notes, *note)
 				}
 			}

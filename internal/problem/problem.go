@@ -99,8 +99,8 @@ func List(w *Workspace, now time.Time) []Problem {
 	problems = append(problems, w.ofGuests(now)...)
 	problems = append(problems, w.ofHost()...)
 	for i := range problems {
-		problems[i].Reason = printable.Truncate(printable.Line(problems[i].Reason), maxReason)
-		problems[i].Message = printable.Truncate(printable.Line(problems[i].Message), maxMessage)
+		problems[i].Reason = printable.Excerpt(problems[i].Reason, maxReason)
+		problems[i].Message = printable.Excerpt(problems[i].Message, maxMessage)
 	}
 	never := now.AddDate(1000, 0, 0)
 	slices.SortStableFunc(problems, func(a, b Problem) int {

@@ -168,7 +168,7 @@ func (c *Config) connect(ctx context.Context) (*ssh.Client, ssh.PublicKey, error
 		return nil, nil, c.unprepared(fmt.Sprintf("the relay %s refused the key for user %q: check the log of its sshd, and that the user's authorized_keys "+
 			"contains: restrict,port-forwarding,command=\"/usr/sbin/nologin\" %s", address, c.Server.User, bytes.TrimSpace(ssh.MarshalAuthorizedKey(c.Key.PublicKey()))))
 	}
-	return nil, nil, fmt.Errorf("cannot log in to the relay %s: check that it is an SSH server (%s)", address, printable.Truncate(printable.Line(err.Error()), 300))
+	return nil, nil, fmt.Errorf("cannot log in to the relay %s: check that it is an SSH server (%s)", address, printable.Excerpt(err.Error(), 300))
 }
 
 // hostKeyAlgorithms returns the algorithms of the pinned key, so that a relay with several host

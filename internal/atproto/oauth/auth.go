@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 const (
@@ -192,10 +193,10 @@ func (a *Auth) refresh(ctx context.Context, sent tokens) error {
 	case err == nil:
 		err = fmt.Errorf("%w: the authorization server returned invalid tokens", atproto.ErrBadData)
 	case transport.status == http.StatusBadRequest || transport.status == http.StatusUnauthorized:
-		err = fmt.Errorf("%w: the session has expired or was revoked: log in again (%s)", atproto.ErrUnauthorized, clip(err.Error()))
+		err = fmt.Errorf("%w: the session has expired or was revoked: log in again (%s)", atproto.ErrUnauthorized, printable.Excerpt(err.Error(), maxServerText))
 		a.refusal, a.refusedUntil = err, time.Now().Add(holdOff)
 	default:
-		err = fmt.Errorf("%w: %s", atproto.ErrUnavailable, clip(err.Error()))
+		err = fmt.Errorf("%w: %s", atproto.ErrUnavailable, printable.Excerpt(err.Error(), maxServerText))
 	}
 	ctx, cancel := context.WithTimeout(ctx, atproto.DefaultTimeout)
 	defer cancel()

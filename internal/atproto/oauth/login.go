@@ -19,6 +19,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 const (
@@ -82,7 +83,7 @@ func Login(ctx context.Context, o LoginOptions) (*Session, error) {
 		request, err := app.SendAuthRequest(ctx, server, Scopes(), hint)
 		if err != nil {
 			return nil, fmt.Errorf("%s refused to start the login: check that any --client-id serves the current output of kubectl infra oauth-client, "+
-				"or use an app password (%s)", s.PDS, clip(cmp.Or(transport.description, err.Error())))
+				"or use an app password (%s)", s.PDS, printable.Excerpt(cmp.Or(transport.description, err.Error()), maxServerText))
 		}
 		fmt.Fprintf(o.Out, "%s within %.0f minutes, and approve the request:\n\n  %s?%s\n\n"+
 			"If this command does not continue, paste the address of the browser's last page here, even if that page shows an error.\n",
@@ -99,7 +100,7 @@ func Login(ctx context.Context, o LoginOptions) (*Session, error) {
 	}
 	granted, err := app.SendInitialTokenRequest(ctx, code, *request)
 	if err != nil {
-		return nil, fmt.Errorf("%s issued no tokens: run the command again (%s)", s.PDS, clip(cmp.Or(transport.description, err.Error())))
+		return nil, fmt.Errorf("%s issued no tokens: run the command again (%s)", s.PDS, printable.Excerpt(cmp.Or(transport.description, err.Error()), maxServerText))
 	}
 	s.Issuer, s.TokenEndpoint, s.ClientID, s.DPoPKey = server.Issuer, server.TokenEndpoint, app.Config.ClientID, request.DPoPPrivateKeyMultibase
 	s.Tokens = tokens{granted.AccessToken, granted.RefreshToken}

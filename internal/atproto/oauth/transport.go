@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // maxResponse limits a response of an authorization server, in bytes.
@@ -64,5 +63,5 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// clip returns text that may come from the authorization server as one short line.
-func clip(text string) string { return printable.Truncate(printable.Line(text), 300) }
+// maxServerText limits a text that may come from the authorization server, in bytes.
+const maxServerText = 300

@@ -39,7 +39,7 @@ func printHost(s Streams, h *client.Host, wide bool) error {
 	for i := range h.Guests {
 		if g := &h.Guests[i]; g.Remedy != "" && !explained[g.Problem] {
 			explained[g.Problem] = true
-			fmt.Fprintf(s.hints(), "\n%s: %s\n", quote(g.Problem), printable.Truncate(printable.Line(g.Remedy), maxRemedyLength))
+			fmt.Fprintf(s.hints(), "\n%s: %s\n", quote(g.Problem), printable.Excerpt(g.Remedy, maxRemedyLength))
 		}
 	}
 	for i := range h.Offers {

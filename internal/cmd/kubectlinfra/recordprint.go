@@ -32,7 +32,7 @@ func (p *pair) print(out io.Writer, rows []row) error {
 	var more bool
 	for _, r := range rows {
 		more = more || r.mark == undefined
-		lines = append(lines, []string{r.mark + " " + r.path, truncate(r.record), truncate(r.object)})
+		lines = append(lines, []string{r.mark + " " + r.path, fitColumn(r.record), fitColumn(r.object)})
 	}
 	if err := table(out, lines); err != nil {
 		return err
@@ -59,7 +59,8 @@ func (p *pair) printNotes(out io.Writer, more bool) error {
 	return nil
 }
 
-func truncate(s string) string {
+// fitColumn limits the number of characters, and not that of bytes.
+func fitColumn(s string) string {
 	if r := []rune(s); len(r) > maxValueWidth {
 		return string(r[:maxValueWidth-1]) + "…"
 	}

@@ -46,9 +46,6 @@ func (a account) missing() bool {
 	return errors.Is(a.err, atproto.ErrRepoNotFound) || ok && dns.IsNotFound && strings.Contains(a.err.Error(), "did:web:")
 }
 
-// excerpt bounds a message that can contain text from another server, and keeps it on one line.
-func excerpt(message string) string { return printable.Truncate(printable.Line(message), 1000) }
-
 // networkRemedy returns the remedy for a failed request to another server.
 func (s *status) networkRemedy(err error) string {
 	if errors.Is(err, pdsnet.ErrAddressRefused) {
@@ -65,9 +62,9 @@ func (s *status) reportAccount(ctx context.Context, r *report) {
 	own := s.lookUp(ctx, did)
 	switch {
 	case own.handle != "":
-		r.line("Account", "%s (%s) at %s", own.handle, did, excerpt(own.pds))
+		r.line("Account", "%s (%s) at %s", own.handle, did, printable.Message(own.pds))
 	case own.err == nil:
-		r.line("Account", "%s at %s", did, excerpt(own.pds))
+		r.line("Account", "%s at %s", did, printable.Message(own.pds))
 	default:
 		r.line("Account", "%s", did)
 	}
@@ -75,7 +72,7 @@ func (s *status) reportAccount(ctx context.Context, r *report) {
 	case own.missing():
 		r.problem("", "no account has this DID: correct account in %s", s.configPath())
 	case err != nil:
-		r.problem("", "the account cannot be read: %s (%s)", s.networkRemedy(err), excerpt(err.Error()))
+		r.problem("", "the account cannot be read: %s (%s)", s.networkRemedy(err), printable.Message(err.Error()))
 	}
 	if repo := s.service().repo; repo != nil {
 		s.reportRepo(r, repo)
@@ -113,7 +110,7 @@ func (s *status) reportRepo(r *report, repo *v1alpha1.AtprotoRepo) {
 
 // explain returns a condition's message and reason.
 func explain(c *metav1.Condition) string {
-	return excerpt(strings.TrimSpace(c.Message + " (" + c.Reason + ")"))
+	return printable.Message(strings.TrimSpace(c.Message + " (" + c.Reason + ")"))
 }
 
 // reportLogin describes the stored credentials. It never uses them, because a PDS allows few logins
@@ -125,7 +122,7 @@ func (s *status) reportLogin(ctx context.Context, r *report) {
 		return
 	}
 	if strings.HasPrefix(stored.Identifier, "did:") && stored.Identifier != s.config.Account {
-		r.problem("Login", "the credentials belong to %s: correct account or dataDir in %s", excerpt(stored.Identifier), s.configPath())
+		r.problem("Login", "the credentials belong to %s: correct account or dataDir in %s", printable.Message(stored.Identifier), s.configPath())
 		return
 	}
 	var conditions []metav1.Condition
@@ -205,6 +202,6 @@ func (s *status) reportAllowed(ctx context.Context, r *report, list allowed) {
 		}
 	}
 	if len(failed) > 0 {
-		r.line("", "Warning: %d of these accounts cannot be looked up: %s (%s)", len(failed), s.networkRemedy(failed[0]), excerpt(failed[0].Error()))
+		r.line("", "Warning: %d of these accounts cannot be looked up: %s (%s)", len(failed), s.networkRemedy(failed[0]), printable.Message(failed[0].Error()))
 	}
 }

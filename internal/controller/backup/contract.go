@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/health"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -32,7 +33,7 @@ func offline(c *v1alpha1.ComputeContract) error {
 
 // pendingToken returns the value of an annotation, or "" if the controller has handled that value.
 func pendingToken(c *v1alpha1.ComputeContract, annotation, observed string) string {
-	if token := truncate(c.Annotations[annotation], v1alpha1.MaxBackupTokenBytes); token != observed {
+	if token := printable.Prefix(c.Annotations[annotation], v1alpha1.MaxBackupTokenBytes); token != observed {
 		return token
 	}
 	return ""

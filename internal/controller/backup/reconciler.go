@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -212,7 +213,7 @@ func (p *pass) conclude(ctx context.Context, err error) {
 		}
 		return
 	}
-	klog.FromContext(ctx).V(1).Info("Backup task failed", "err", clip(err.Error()))
+	klog.FromContext(ctx).V(1).Info("Backup task failed", "err", printable.Message(err.Error()))
 	p.shareDamage(err)
 	if p.task != taskMaintain {
 		p.memory.failures++

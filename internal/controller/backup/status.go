@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -131,11 +130,11 @@ func (p *pass) recordEvents(ctx context.Context, written *v1alpha1.ComputeContra
 
 func (p *pass) set(kind string, status metav1.ConditionStatus, reason, message string) {
 	p.data() // A condition never exists without status.data, which shows that there is something to forget.
-	if c := meta.FindStatusCondition(p.c.Status.Conditions, kind); c != nil && c.Status == status && c.Reason == reason && c.Message == clip(message) {
+	if c := meta.FindStatusCondition(p.c.Status.Conditions, kind); c != nil && c.Status == status && c.Reason == reason && c.Message == printable.Message(message) {
 		return
 	}
 	meta.SetStatusCondition(&p.c.Status.Conditions, metav1.Condition{
-		Type: kind, Status: status, Reason: reason, Message: clip(message),
+		Type: kind, Status: status, Reason: reason, Message: printable.Message(message),
 		ObservedGeneration: p.c.Generation, LastTransitionTime: metav1.NewTime(p.Clock.Now()).Rfc3339Copy(),
 	})
 }
@@ -223,7 +222,7 @@ func (p *pass) answer(id, failure string) {
 	} else {
 		return
 	}
-	p.data().LastRequest = &v1alpha1.BackupRequestResult{Token: token, BackupID: id, Error: clip(failure)}
+	p.data().LastRequest = &v1alpha1.BackupRequestResult{Token: token, BackupID: id, Error: printable.Message(failure)}
 }
 
 // progress returns a function that reports the progress of a transfer in the status. A transfer that
@@ -256,8 +255,3 @@ func (p *pass) progress(ctx context.Context, operation v1alpha1.DataOperation) f
 }
 
 func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
-// clip escapes control characters and truncates s to the size limit of a message.
-func clip(s string) string { return printable.Truncate(printable.Line(s), 1000) }
-
-func truncate(s string, limit int) string { return strings.ToValidUTF8(s[:min(len(s), limit)], "") }

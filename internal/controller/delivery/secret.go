@@ -87,7 +87,7 @@ func (x secret) deliver(ctx context.Context, s *session) (outcome, error) {
 	}
 	switch {
 	case len(omitted) > 0:
-		keys := printable.Truncate(printable.Line(strings.Join(omitted, ", ")), 512)
+		keys := printable.Excerpt(strings.Join(omitted, ", "), 512)
 		return outcome{reason: v1alpha1.ReasonAgentTooOld, message: "the guest's agent is too old for keys that start with a dot, so the guest lacks " + keys, volatile: true}, nil
 	case settings.SecretHook == guest.HookDue:
 		return outcome{reason: v1alpha1.ReasonDeliveryPending, volatile: true}, nil

@@ -92,7 +92,7 @@ func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt 
 			next.Status.ReportedBy[kind] = host
 			meta.SetStatusCondition(&next.Status.Conditions, metav1.Condition{
 				Type: kind, Status: metav1.ConditionFalse, Reason: problem.Code, ObservedGeneration: o.Generation,
-				Message: prefix + printable.Truncate(printable.Line(problem.Message), maxHealthMessage),
+				Message: prefix + printable.Excerpt(problem.Message, maxHealthMessage),
 			})
 		}
 	}

@@ -2,7 +2,6 @@ package infra
 
 import (
 	"context"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -14,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 )
@@ -76,7 +76,8 @@ func withRecord(note, uri string) string {
 	if uri != "" {
 		uri = " (" + uri + ")"
 	}
-	return cut(cut(note, maxNote-len(uri))+uri, maxNote)
+	note = printable.Prefix(note, maxNote-len(uri))
+	return printable.Prefix(note+uri, maxNote)
 }
 
 // phaseChange is a transition of a deployment or of one of its contracts.
@@ -100,16 +101,9 @@ func (c phaseChange) note(uri string) string {
 		uri = " (" + uri + ")"
 	}
 	if c.message != "" {
-		out += ": " + cut(c.message, maxNote-len(out)-len(": ")-len(uri))
+		out += ": " + printable.Prefix(c.message, maxNote-len(out)-len(": ")-len(uri))
 	}
-	return cut(out+uri, maxNote)
-}
-
-func cut(s string, limit int) string {
-	if limit = max(limit, 0); len(s) > limit {
-		s = strings.ToValidUTF8(s[:limit], "")
-	}
-	return s
+	return printable.Prefix(out+uri, maxNote)
 }
 
 func phaseChanges(was, is *lifecycle.Deployment) []phaseChange {

@@ -68,5 +68,5 @@ func encode(text, format string) (body []byte, mediaType string) {
 // accountName identifies the installation for an owner who has several.
 func accountName(repos []v1alpha1.AtprotoRepo) string {
 	repo := cmp.Or(mainRepo(repos), &v1alpha1.AtprotoRepo{})
-	return printable.Truncate(printable.Line(cmp.Or(repo.Status.Handle, repo.Status.DID, "infra-apiserver")), 100)
+	return printable.Excerpt(cmp.Or(repo.Status.Handle, repo.Status.DID, "infra-apiserver"), 100)
 }

@@ -41,7 +41,7 @@ func (d *decider) claim() {
 	}
 	switch {
 	case !slices.Contains([]string{"", PolicyFirst, PolicyCheapest, PolicyPrefer}, d.Contract.Spec.Policy):
-		d.refuse(v1alpha1.ReasonUnknownPolicy, fmt.Sprintf("policy %q is not supported by this requester: request the contract again with first, cheapest or prefer, or leave it to another fulfiller", clip(d.Contract.Spec.Policy)))
+		d.refuse(v1alpha1.ReasonUnknownPolicy, fmt.Sprintf("policy %q is not supported by this requester: request the contract again with first, cheapest or prefer, or leave it to another fulfiller", printable.Message(d.Contract.Spec.Policy)))
 	case d.Account == nil:
 		d.refuse(v1alpha1.ReasonNoAccount, d.NoAccount)
 	case len(d.namedBidders()) == 0 && !d.admitsAnyBidder():
@@ -166,12 +166,9 @@ func (d *decider) earlierFailures() (failures []v1alpha1.ConsideredBid) {
 		case strings.HasPrefix(b.Lost, failedEarlier+": "):
 			failures = append(failures, b)
 		case b.Bidder == d.status.Winner && slices.Contains(d.a.FailedBidders, b.Bidder):
-			b.Lost = clip(failedEarlier + ": it " + strings.TrimPrefix(d.a.ClosedBecause, b.Bidder+" "))
+			b.Lost = printable.Message(failedEarlier + ": it " + strings.TrimPrefix(d.a.ClosedBecause, b.Bidder+" "))
 			failures = append(failures, b)
 		}
 	}
 	return failures
 }
-
-// clip escapes control characters and truncates s to the size limit of a message.
-func clip(s string) string { return printable.Truncate(printable.Line(s), 1000) }

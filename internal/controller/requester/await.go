@@ -121,7 +121,7 @@ func (d *decider) compare() {
 		d.recordKeepPeriod(d.Receipt.Value)
 	}
 	if at := d.Receipt.Value.EndsAt; at != nil && d.ours(d.Receipt) {
-		d.setCondition(v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice, "the bidder will end the guest at "+clip(*at)+reasonOf(d.Receipt.Value.Reason))
+		d.setCondition(v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice, "the bidder will end the guest at "+printable.Message(*at)+reasonOf(d.Receipt.Value.Reason))
 		end, _ := time.Parse(time.RFC3339, *at) // The lexicon checks the format.
 		d.status.EndsAt = statusTime(end)
 	} else {

@@ -35,7 +35,7 @@ func (d *decider) choose() {
 		if lost == "" {
 			open = append(open, candidate{b, price})
 		}
-		considered = append(considered, v1alpha1.ConsideredBid{Bidder: b.DID, Price: price.String(), Lost: clip(lost)})
+		considered = append(considered, v1alpha1.ConsideredBid{Bidder: b.DID, Price: price.String(), Lost: printable.Message(lost)})
 	}
 	d.a.Bids = considered[:min(len(considered), maxFailed)]
 	started := d.timeoutStart(d.a.StartedAt.Time)
@@ -184,7 +184,7 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 	if len(reasons) == 0 {
 		return "no bids have been received", false
 	}
-	return clip("no acceptable bid was received. " + strings.Join(reasons, "; ")), hopeless
+	return printable.Message("no acceptable bid was received. " + strings.Join(reasons, "; ")), hopeless
 }
 
 func (d *decider) mayHaveOffering(did string) bool {
@@ -212,7 +212,7 @@ func (d *decider) unfit(o *socialweb.MarketOffering) string {
 	}
 	chosen := slices.Index(names, d.Contract.Spec.Image)
 	if image := d.Contract.Spec.Image; image != "" && chosen < 0 {
-		return fmt.Sprintf("it has no image %q; it offers %s", clip(image), printable.Quote(strings.Join(names, ", ")))
+		return fmt.Sprintf("it has no image %q; it offers %s", printable.Message(image), printable.Quote(strings.Join(names, ", ")))
 	}
 	if len(o.Images) > 0 {
 		image := o.Images[max(chosen, 0)]

@@ -7,12 +7,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // setProgress sets the BidderFound condition and status.message. The message is public.
 func (d *decider) setProgress(reason, message string) {
-	d.status.Message = clip(message)
+	d.status.Message = printable.Message(message)
 	status := metav1.ConditionFalse
 	if reason == v1alpha1.ReasonAwarded || reason == v1alpha1.ReasonHeld {
 		status = metav1.ConditionTrue
@@ -22,7 +23,7 @@ func (d *decider) setProgress(reason, message string) {
 
 func (d *decider) setCondition(kind string, status metav1.ConditionStatus, reason, message string) {
 	meta.SetStatusCondition(&d.status.Conditions, metav1.Condition{
-		Type: kind, Status: status, Reason: reason, Message: clip(message),
+		Type: kind, Status: status, Reason: reason, Message: printable.Message(message),
 		ObservedGeneration: d.Contract.Generation, LastTransitionTime: *d.now(),
 	})
 }

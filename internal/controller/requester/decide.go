@@ -127,7 +127,7 @@ func (d *decider) readyTimeout() time.Duration {
 // close closes the attempt. The reason is for programs, and the explanation is published. If the
 // outcome is not empty, the contract ends in that phase.
 func (d *decider) close(reason, why string, outcome v1alpha1.ComputeContractPhase) {
-	d.a.ClosedAt, d.a.ClosedReason, d.a.ClosedBecause, d.a.Outcome = d.now(), reason, clip(why), outcome
+	d.a.ClosedAt, d.a.ClosedReason, d.a.ClosedBecause, d.a.Outcome = d.now(), reason, printable.Message(why), outcome
 	d.setProgress(v1alpha1.ReasonClosing, why)
 	d.status.KeptUntil = compute.PromisedKeptUntil(d.Contract, d.a.ClosedAt.Time)
 	d.recordKeptDisk()

@@ -106,7 +106,7 @@ func describeOrphan(award recovery.Award) string {
 		name = key.RKey + "/" + s.Contract
 	}
 	text := fmt.Sprintf("%s (award %s at %s, rented at %s)", name, award.Key, award.Bidder, award.CreatedAt.UTC().Format(time.RFC3339))
-	return printable.Truncate(printable.Line(text), 250)
+	return printable.Excerpt(text, 250)
 }
 
 // guestEnded reports whether an award has a final receipt. A missing receipt proves nothing.

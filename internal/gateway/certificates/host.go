@@ -173,6 +173,6 @@ func explain(name string, err error) *v1alpha1.CertificateFailure {
 		reason, message = cmp.Or(reasons[problem.Type], reason), "the certificate authority says: "+problem.Detail
 	}
 	return &v1alpha1.CertificateFailure{
-		Host: name, Reason: reason, Message: printable.Truncate(printable.Line(message), maxMessage), LastAttemptTime: new(metav1.Now()),
+		Host: name, Reason: reason, Message: printable.Excerpt(message, maxMessage), LastAttemptTime: new(metav1.Now()),
 	}
 }

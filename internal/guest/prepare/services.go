@@ -111,7 +111,7 @@ func systemctl(ctx context.Context, verb string, names []string) error {
 	}
 	output, err := exec.CommandContext(ctx, "systemctl", append([]string{verb, "--"}, servicesLast(names)...)...).CombinedOutput() //nolint:gosec // systemd has listed the names
 	if err != nil {
-		return fmt.Errorf("systemctl %s failed: %w: %s", verb, err, printable.Truncate(printable.Line(string(output)), maxLastLine))
+		return fmt.Errorf("systemctl %s failed: %w: %s", verb, err, printable.Excerpt(string(output), maxLastLine))
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ const (
 
 // HostProblem describes an error that prevents all guests from starting.
 func HostProblem(code string, err error) *provider.Problem {
-	return &provider.Problem{Code: code, Message: printable.Truncate(printable.Line(err.Error()), maxCause)}
+	return &provider.Problem{Code: code, Message: printable.Excerpt(err.Error(), maxCause)}
 }
 
 // imageProblem describes an error of an image.
@@ -45,7 +45,7 @@ func imageProblem(source string, err error) provider.Problem {
 	}
 	return provider.Problem{
 		Code: provider.CodeImageUnknown, Image: source,
-		Message: printable.Truncate(printable.Line(err.Error()), maxCause) + ": correct the image's source in the offer, or restore the image",
+		Message: printable.Excerpt(err.Error(), maxCause) + ": correct the image's source in the offer, or restore the image",
 	}
 }
 
@@ -70,7 +70,7 @@ func fetchError(i *image, err error) error {
 	for errors.Unwrap(err) != nil { // The outer errors contain the complete URL, and ports that vary.
 		err = errors.Unwrap(err)
 	}
-	return &provider.Problem{Code: code, Message: fmt.Sprintf("cannot download %s (%s): %s", i, printable.Truncate(printable.Line(err.Error()), maxCause), remedy)}
+	return &provider.Problem{Code: code, Message: fmt.Sprintf("cannot download %s (%s): %s", i, printable.Excerpt(err.Error(), maxCause), remedy)}
 }
 
 // availability records whether the source of an uncached image is reachable.

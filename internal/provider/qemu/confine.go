@@ -109,7 +109,7 @@ func (h *host) warning() *provider.Warning {
 	if h.Accelerator != vm.KVM {
 		reason = ReasonEmulated
 		problems = append(problems, "KVM is unavailable, so machines are emulated, which is slow and does not isolate untrusted guests: "+
-			"enable virtualization, and allow the group of /dev/kvm to use it ("+printable.Truncate(printable.Line(strings.ReplaceAll(h.KVMError.Error(), "\n", ", ")), maxKVMError)+")")
+			"enable virtualization, and allow the group of /dev/kvm to use it ("+printable.Excerpt(strings.ReplaceAll(h.KVMError.Error(), "\n", ", "), maxKVMError)+")")
 	}
 	if !h.users {
 		problems = append(problems, "machines run as this program's user and can access its files: run it as root, "+

@@ -111,7 +111,7 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 		code, _ := provider.CodeOf(err)
 		problem = &provider.Problem{Code: code, Message: "the check of the host failed: check that infra-guest can run, or use -v=2 to log the error"}
 		if refused, ok := errors.AsType[*provider.RefusedError](err); ok && refused.Err != nil {
-			problem.Message = printable.Truncate(printable.Line(refused.Err.Error()), maxCause)
+			problem.Message = printable.Excerpt(refused.Err.Error(), maxCause)
 		}
 	}
 	p.failedCheck.Store(&failedCheck{*problem, now})

@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // accessVerb is the verb that a user needs on /clusters/<workspace> to send requests below that
@@ -67,7 +68,7 @@ func (v *requestLogInfo) refuse(ctx context.Context, why metrics.RejectionReason
 func (e *entry) unauthenticated(ctx context.Context, err error) {
 	var more []any
 	if err != nil {
-		more = []any{"because", shortened(err.Error())}
+		more = []any{"because", printable.Truncate(err.Error(), maxLoggedBytes)}
 	}
 	e.refuse(ctx, metrics.RejectedUnauthenticated, more...)
 }
@@ -147,7 +148,7 @@ func (Authorizer) deny(ctx context.Context, e *entry, attrs authorizer.Attribute
 	if same || strings.HasPrefix(attrs.GetVerb(), "impersonate") {
 		more := []any{"verb", attrs.GetVerb(), "because", reason}
 		if u := attrs.GetUser(); u != nil {
-			more = append(more, "user", shortened(u.GetName()))
+			more = append(more, "user", printable.Truncate(u.GetName(), maxLoggedBytes))
 		}
 		e.refuse(ctx, why, more...)
 	}

@@ -47,7 +47,7 @@ func (f *rejection) respond(w http.ResponseWriter, r *http.Request, codecs runti
 	more := []any{"because", f.err.Error()}
 	switch {
 	case f.who.fault != nil:
-		more = append(more, "fault", shortened(f.who.fault.Error()))
+		more = append(more, "fault", printable.Truncate(f.who.fault.Error(), maxLoggedBytes))
 	case f.who.known && !f.who.shard:
 		more = append(more, "fault", "the certificate's name does not match "+ShardNamesFlag)
 	}
@@ -62,14 +62,12 @@ func (f *rejection) respond(w http.ResponseWriter, r *http.Request, codecs runti
 // logRefusal logs and counts a rejection. The path and the common name are untrusted input.
 func logRefusal(ctx context.Context, why metrics.RejectionReason, remote, path, cn string, more ...any) {
 	metrics.RequestRejected(why)
-	fields := []any{"reason", string(why), "remote", remote, "path", shortened(path)}
+	fields := []any{"reason", string(why), "remote", remote, "path", printable.Truncate(path, maxLoggedBytes)}
 	if cn != "" {
-		fields = append(fields, "certificate", shortened(cn))
+		fields = append(fields, "certificate", printable.Truncate(cn, maxLoggedBytes))
 	}
 	klog.FromContext(ctx).Info("Rejected a request in the workspace filter", append(fields, more...)...)
 }
 
 // maxLoggedBytes limits the length of untrusted input in the log.
 const maxLoggedBytes = 256
-
-func shortened(s string) string { return printable.Truncate(s, maxLoggedBytes) }

@@ -78,7 +78,7 @@ func missingPaths(c *socialweb.ComputeContract) string {
 	if backedUp == nil || backedUp.Reason != v1alpha1.ReasonPathMissing {
 		return ""
 	}
-	return "; files outside data.paths are not backed up, and the guest reports PathMissing: " + printable.Truncate(printable.Line(backedUp.Message), 300)
+	return "; files outside data.paths are not backed up, and the guest reports PathMissing: " + printable.Excerpt(backedUp.Message, 300)
 }
 
 // contractDataFate is like dataFate, for a write to the guest's deployment. It also describes the

@@ -76,12 +76,3 @@ func (w *Writer) Flush() error {
 	w.pending = ""
 	return err
 }
-
-// Truncate returns s if it has at most limit bytes. Otherwise it cuts s at a character boundary
-// and appends an ellipsis.
-func Truncate(s string, limit int) string {
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "…"
-}

@@ -1,9 +1,8 @@
 package mapping
 
 import (
-	"strings"
-
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 //nolint:revive // Package recordmap documents these types.
@@ -33,11 +32,5 @@ const (
 // clipped returns a copy of e that is short enough for a condition message.
 func clipped(e *InvalidRecordError) *InvalidRecordError {
 	const limit = 3072
-	clip := func(s string) string {
-		if len(s) > limit {
-			s = strings.ToValidUTF8(s[:limit], "") + "…"
-		}
-		return s
-	}
-	return &InvalidRecordError{Field: clip(e.Field), Reason: clip(e.Reason)}
+	return &InvalidRecordError{Field: printable.Truncate(e.Field, limit), Reason: printable.Truncate(e.Reason, limit)}
 }

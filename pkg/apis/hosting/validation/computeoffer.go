@@ -11,6 +11,7 @@ import (
 	utilvalidation "k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
@@ -35,7 +36,7 @@ func ValidateComputeOfferUpdate(o, old *hosting.ComputeOffer) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&o.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("spec")
 	if o.Spec.RepoRef != old.Spec.RepoRef {
-		return append(errs, field.Invalid(path.Child("repoRef", "name"), shorten(o.Spec.RepoRef.Name), fmt.Sprintf("cannot change from %q: create another ComputeOffer for another account", old.Spec.RepoRef.Name)))
+		return append(errs, field.Invalid(path.Child("repoRef", "name"), printable.Value(o.Spec.RepoRef.Name), fmt.Sprintf("cannot change from %q: create another ComputeOffer for another account", old.Spec.RepoRef.Name)))
 	}
 	if !equality.Semantic.DeepEqual(o.Spec, old.Spec) {
 		errs = append(errs, validateComputeOfferSpec(&o.Spec, path)...)
@@ -82,7 +83,7 @@ func validateComputeOfferSpec(spec *hosting.ComputeOfferSpec, path *field.Path) 
 		errs = append(errs, field.Required(ref, "specify the AtprotoRepo whose account makes the offer"))
 	} else {
 		for _, msg := range utilvalidation.IsDNS1123Subdomain(spec.RepoRef.Name) {
-			errs = append(errs, field.Invalid(ref, shorten(spec.RepoRef.Name), msg))
+			errs = append(errs, field.Invalid(ref, printable.Value(spec.RepoRef.Name), msg))
 		}
 	}
 	errs = append(errs, validateLabel(spec.Provider, utilvalidation.DNS1123LabelMaxLength, path.Child("provider"))...)
@@ -170,10 +171,10 @@ func validatePrice(p *hosting.Price, path *field.Path) field.ErrorList {
 	}
 	var errs field.ErrorList
 	if !amount.MatchString(p.Amount) {
-		errs = append(errs, field.Invalid(path.Child("amount"), shorten(p.Amount), `not an amount: use a value such as "0.05", with at most 12 digits before the point and 9 after it`))
+		errs = append(errs, field.Invalid(path.Child("amount"), printable.Value(p.Amount), `not an amount: use a value such as "0.05", with at most 12 digits before the point and 9 after it`))
 	}
 	if !currency.MatchString(p.Currency) {
-		errs = append(errs, field.Invalid(path.Child("currency"), shorten(p.Currency), "not a currency: use a three-letter ISO 4217 code such as EUR"))
+		errs = append(errs, field.Invalid(path.Child("currency"), printable.Value(p.Currency), "not a currency: use a three-letter ISO 4217 code such as EUR"))
 	}
 	return append(errs, validateEnum(p.Per, periods, path.Child("per"))...)
 }
@@ -190,7 +191,7 @@ func validateRequesters(dids []string, path *field.Path) field.ErrorList {
 			errs = append(errs, validation.ValidateDID(did, at)...)
 		}
 		if seen[did] {
-			errs = append(errs, field.Duplicate(at, shorten(did)))
+			errs = append(errs, field.Duplicate(at, printable.Value(did)))
 		}
 		seen[did] = true
 	}

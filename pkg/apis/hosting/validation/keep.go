@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
@@ -22,7 +23,7 @@ func validateKeep(spec *hosting.ManagedDeploymentSpec, path *field.Path) field.E
 	switch {
 	case len(spec.Workloads) == 0, len(spec.Workloads) == 1 && ptr.Deref(spec.Workloads[0].Replicas, 1) == 1:
 	case spec.KeptDisk != "":
-		errs = append(errs, field.Invalid(path.Child("keptDisk"), shorten(spec.KeptDisk), remedy))
+		errs = append(errs, field.Invalid(path.Child("keptDisk"), printable.Value(spec.KeptDisk), remedy))
 	case ptr.Deref(spec.KeepSeconds, 0) > 0:
 		errs = append(errs, field.Invalid(path.Child("keepSeconds"), *spec.KeepSeconds, remedy))
 	}
@@ -36,7 +37,7 @@ func validateKeptDiskUpdate(d, old *hosting.ManagedDeployment) field.ErrorList {
 	if d.Spec.KeptDisk == old.Spec.KeptDisk || old.Spec.KeptDisk == "" && old.Annotations[v1alpha1.AnnotationRebuild] != "" {
 		return nil
 	}
-	return field.ErrorList{field.Invalid(field.NewPath("spec", "keptDisk"), shorten(d.Spec.KeptDisk),
+	return field.ErrorList{field.Invalid(field.NewPath("spec", "keptDisk"), printable.Value(d.Spec.KeptDisk),
 		fmt.Sprintf("cannot change from %q: create another ManagedDeployment for the disk", old.Spec.KeptDisk))}
 }
 
@@ -46,7 +47,7 @@ func validateKeepAnnotation(d *hosting.ManagedDeployment) field.ErrorList {
 	if _, err := strconv.ParseUint(value, 10, 31); !found || err == nil {
 		return nil
 	}
-	return field.ErrorList{field.Invalid(field.NewPath("metadata", "annotations").Key(v1alpha1.AnnotationKeepSeconds), shorten(value),
+	return field.ErrorList{field.Invalid(field.NewPath("metadata", "annotations").Key(v1alpha1.AnnotationKeepSeconds), printable.Value(value),
 		`must be a whole number of seconds, such as "3600", or "0" to delete the disk with the deployment`)}
 }
 

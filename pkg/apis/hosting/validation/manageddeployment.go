@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
@@ -36,7 +37,7 @@ func ValidateManagedDeploymentUpdate(d, old *hosting.ManagedDeployment) field.Er
 		{"identity", d.Spec.Identity, old.Spec.Identity},
 	} {
 		if f.now != f.was {
-			errs = append(errs, field.Invalid(path.Child(f.name), shorten(f.now), fmt.Sprintf("cannot change from %q: create another ManagedDeployment, and delete this one", f.was)))
+			errs = append(errs, field.Invalid(path.Child(f.name), printable.Value(f.now), fmt.Sprintf("cannot change from %q: create another ManagedDeployment, and delete this one", f.was)))
 		}
 	}
 	if len(errs) == 0 && !equality.Semantic.DeepEqual(d.Spec, old.Spec) {
@@ -139,7 +140,7 @@ func validateSecretReferences(refs []hosting.SecretReference, path *field.Path) 
 		}
 		for _, msg := range utilvalidation.IsDNS1123Subdomain(r.Store) {
 			if r.Store != "" {
-				errs = append(errs, field.Invalid(at.Child("store"), shorten(r.Store), msg))
+				errs = append(errs, field.Invalid(at.Child("store"), printable.Value(r.Store), msg))
 			}
 		}
 		errs = append(errs, validateWord(r.Name, MaxName, "specify the name of the secret in its store, not its value", at.Child("name"))...)

@@ -6,6 +6,7 @@ import (
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
@@ -29,7 +30,7 @@ func ValidateManagedDeploymentStatusUpdate(d, old *hosting.ManagedDeployment) fi
 		return append(errs, field.Invalid(path.Child("fencingToken"), now.FencingToken, fmt.Sprintf("must be %d: a newer lease was granted; read the object again and acquire a lease", was.FencingToken)))
 	}
 	if was.Host != "" && now.Host != was.Host {
-		errs = append(errs, field.Invalid(path.Child("host"), shorten(now.Host), fmt.Sprintf("cannot change from %q: the guests are stored on that host's disk", was.Host)))
+		errs = append(errs, field.Invalid(path.Child("host"), printable.Value(now.Host), fmt.Sprintf("cannot change from %q: the guests are stored on that host's disk", was.Host)))
 	}
 	errs = append(errs, validateObservedGeneration(now.ObservedGeneration, was.ObservedGeneration, old.Generation, path.Child("observedGeneration"))...)
 	errs = append(errs, validateEnum(now.Phase, deploymentPhases, path.Child("phase"))...)

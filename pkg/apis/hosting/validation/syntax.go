@@ -41,7 +41,7 @@ func validateText(value string, limit int, path *field.Path) field.ErrorList {
 		return field.ErrorList{field.TooLong(path, value, limit)}
 	}
 	if strings.ContainsFunc(value, unicode.IsControl) {
-		return field.ErrorList{field.Invalid(path, shorten(value), "contains a line break or another control character: remove it")}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), "contains a line break or another control character: remove it")}
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func validateWord(value string, limit int, remedy string, path *field.Path) fiel
 		return field.ErrorList{field.Required(path, remedy)}
 	}
 	if strings.ContainsFunc(value, unicode.IsSpace) {
-		return field.ErrorList{field.Invalid(path, shorten(value), "contains whitespace: remove it")}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), "contains whitespace: remove it")}
 	}
 	return validateText(value, limit, path)
 }
@@ -65,7 +65,7 @@ func validateAddress(value string, path *field.Path) field.ErrorList {
 	if len(utilvalidation.IsDNS1123Subdomain(value)) == 0 && !looksLikeIPv4(value) {
 		return nil
 	}
-	return field.ErrorList{field.Invalid(path, shorten(value), "not a host name or an IP address: use a value such as guests.example.com or 192.0.2.7, without a port")}
+	return field.ErrorList{field.Invalid(path, printable.Value(value), "not a host name or an IP address: use a value such as guests.example.com or 192.0.2.7, without a port")}
 }
 
 // looksLikeIPv4 reports whether value contains only digits and dots. Without this check, an invalid
@@ -116,6 +116,3 @@ func validateEnum[T ~string](value T, known []T, path *field.Path) field.ErrorLi
 	}
 	return field.ErrorList{field.NotSupported(path, value, known)}
 }
-
-// shorten truncates a value for use in an error message.
-func shorten(value string) string { return printable.Truncate(value, 80) }

@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
@@ -28,7 +29,7 @@ func validateWarmPool(spec *hosting.ComputeOfferSpec, path *field.Path) field.Er
 			errs = append(errs, field.Invalid(at.Child("guests"), w.Guests, fmt.Sprintf("must be 1 to %d: specify such a number, or remove the entry", MaxWarmGuests)))
 		}
 		if w.Image != "" && !slices.Contains(images, w.Image) {
-			errs = append(errs, field.Invalid(at.Child("image"), shorten(w.Image), fmt.Sprintf("the offer has no such image: use one of %q, or omit it for the first image", images)))
+			errs = append(errs, field.Invalid(at.Child("image"), printable.Value(w.Image), fmt.Sprintf("the offer has no such image: use one of %q, or omit it for the first image", images)))
 		}
 		errs = append(errs, validateWarmSize(spec, ptr.Deref(w.Size, hosting.GuestSize{}), at.Child("size"))...)
 	}

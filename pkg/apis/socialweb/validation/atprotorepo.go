@@ -12,6 +12,7 @@ import (
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -127,7 +128,7 @@ func validateAccount(spec *socialweb.AtprotoRepoSpec, path *field.Path) field.Er
 	if spec.Handle != "" {
 		handle, err := syntax.ParseHandle(spec.Handle)
 		if err != nil || handle.IsInvalidHandle() {
-			errs = append(errs, field.Invalid(path.Child("handle"), shorten(spec.Handle), "not a handle: use a value such as alice.example.com, without '@'"))
+			errs = append(errs, field.Invalid(path.Child("handle"), printable.Value(spec.Handle), "not a handle: use a value such as alice.example.com, without '@'"))
 		}
 	}
 	return errs
@@ -140,7 +141,7 @@ func validateAccountDID(value string, path *field.Path) field.ErrorList {
 		return errs
 	}
 	if method := syntax.DID(value).Method(); method != "plc" && method != "web" {
-		return field.ErrorList{field.Invalid(path, shorten(value), fmt.Sprintf("uses the unsupported DID method %s: use did:plc or did:web", method))}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), fmt.Sprintf("uses the unsupported DID method %s: use did:plc or did:web", method))}
 	}
 	return nil
 }
@@ -153,12 +154,12 @@ func validateAccountUpdate(repo, old *socialweb.AtprotoRepo, path *field.Path) f
 	switch {
 	case now.DID == was.DID:
 	case was.DID != "":
-		errs = append(errs, field.Invalid(path.Child("did"), shorten(now.DID), fmt.Sprintf("cannot change from %s once it is set: %s", was.DID, remedy)))
+		errs = append(errs, field.Invalid(path.Child("did"), printable.Value(now.DID), fmt.Sprintf("cannot change from %s once it is set: %s", was.DID, remedy)))
 	case old.Status.DID != "" && now.DID != old.Status.DID:
-		errs = append(errs, field.Invalid(path.Child("did"), shorten(now.DID), fmt.Sprintf("does not match the account %s that the handle was resolved to: %s", old.Status.DID, remedy)))
+		errs = append(errs, field.Invalid(path.Child("did"), printable.Value(now.DID), fmt.Sprintf("does not match the account %s that the handle was resolved to: %s", old.Status.DID, remedy)))
 	}
 	if was.DID == "" && now.Handle != was.Handle {
-		errs = append(errs, field.Invalid(path.Child("handle"), shorten(now.Handle), fmt.Sprintf("cannot change from %s while did is empty: set did first, or %s", was.Handle, remedy)))
+		errs = append(errs, field.Invalid(path.Child("handle"), printable.Value(now.Handle), fmt.Sprintf("cannot change from %s while did is empty: set did first, or %s", was.Handle, remedy)))
 	}
 	return errs
 }
@@ -178,13 +179,13 @@ func validateURL(value string, path *field.Path, schemes ...string) field.ErrorL
 	case u.User != nil:
 		return field.ErrorList{field.Invalid(path, u.Redacted(), "contains a user name or password: remove it and use spec.credentialsRef")}
 	case !slices.Contains(schemes, u.Scheme) || u.Host == "" || u.Hostname() == "":
-		return field.ErrorList{field.Invalid(path, shorten(value), fmt.Sprintf("must be a URL with the scheme %s and a host: use a value such as %s", strings.Join(schemes, " or "), example))}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), fmt.Sprintf("must be a URL with the scheme %s and a host: use a value such as %s", strings.Join(schemes, " or "), example))}
 	case u.RawQuery != "" || u.ForceQuery || u.Fragment != "":
-		return field.ErrorList{field.Invalid(path, shorten(value), "contains a query or fragment: remove it")}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), "contains a query or fragment: remove it")}
 	case !validPort(u.Port()):
-		return field.ErrorList{field.Invalid(path, shorten(value), "has an invalid port: use 1 to 65535, or omit the port")}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), "has an invalid port: use 1 to 65535, or omit the port")}
 	case strings.Trim(u.Path, "/") != "":
-		return field.ErrorList{field.Invalid(path, shorten(value), "has a path: specify only the base URL, such as "+example)}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), "has a path: specify only the base URL, such as "+example)}
 	}
 	return nil
 }

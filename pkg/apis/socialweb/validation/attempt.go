@@ -4,6 +4,7 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
@@ -20,7 +21,7 @@ func validateAttempt(a, old *socialweb.ContractAttempt, path *field.Path) field.
 	errs := validateSubdomain(a.Repo, path.Child("repo"))
 	errs = append(errs, validateDID(a.DID, path.Child("did"))...)
 	if _, err := syntax.ParseRecordKey(a.Holder); err != nil || len(a.Holder) > MaxHolder {
-		errs = append(errs, field.Invalid(path.Child("holder"), shorten(a.Holder), "not a record key"))
+		errs = append(errs, field.Invalid(path.Child("holder"), printable.Value(a.Holder), "not a record key"))
 	}
 	errs = append(errs, validateLength(a.AuthorizedKey, MaxHostKey, path.Child("authorizedKey"))...)
 	errs = append(errs, validateRecordReference(a.RFP, lexicons.MarketRFP, path.Child("rfp"))...)
@@ -62,9 +63,9 @@ func validateDecided(a, old *socialweb.ContractAttempt, path *field.Path) field.
 		}
 		return nil
 	case a.RFP != old.RFP:
-		return field.ErrorList{field.Invalid(path.Child("rfp"), shorten(a.RFP.URI), remedy)}
+		return field.ErrorList{field.Invalid(path.Child("rfp"), printable.Value(a.RFP.URI), remedy)}
 	case old.Bid != nil && (a.Bid == nil || *a.Bid != *old.Bid):
-		return field.ErrorList{field.Invalid(path.Child("bid"), shorten(displayValue(a.Bid)), remedy)}
+		return field.ErrorList{field.Invalid(path.Child("bid"), printable.Value(displayValue(a.Bid)), remedy)}
 	case old.ClosedAt != nil && !a.ClosedAt.Equal(old.ClosedAt):
 		return field.ErrorList{field.Invalid(path.Child("closedAt"), displayValue(a.ClosedAt), remedy)}
 	}

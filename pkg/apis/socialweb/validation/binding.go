@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -38,7 +39,7 @@ const maxEventSources, maxReferencePart = 16, 253
 // validateSourceReferences checks repoRef.kind and eventSourceRefs. Only the server can check repoRef.workspace.
 func validateSourceReferences(repo socialweb.RepoReference, sources *[]socialweb.EventSourceReference, path *field.Path) (errs field.ErrorList) {
 	if repo.Kind != "" && repo.Kind != "AtprotoRepo" {
-		errs = append(errs, field.Invalid(path.Child("repoRef", "kind"), shorten(repo.Kind), "only an AtprotoRepo can hold records: use AtprotoRepo, or omit the field"))
+		errs = append(errs, field.Invalid(path.Child("repoRef", "kind"), printable.Value(repo.Kind), "only an AtprotoRepo can hold records: use AtprotoRepo, or omit the field"))
 	}
 	list, path := ptr.Deref(sources, nil), path.Child("eventSourceRefs")
 	if len(list) > maxEventSources {
@@ -82,9 +83,9 @@ func validateBindingUpdate(now, old *socialweb.RecordBinding, status *socialweb.
 	switch {
 	case now.URI == old.URI:
 	case old.URI != "":
-		errs = append(errs, field.Invalid(uri, shorten(now.URI), fmt.Sprintf("cannot change from %q once it is set: %s", old.URI, remedy)))
+		errs = append(errs, field.Invalid(uri, printable.Value(now.URI), fmt.Sprintf("cannot change from %q once it is set: %s", old.URI, remedy)))
 	case status == nil || status.URI != now.URI:
-		errs = append(errs, field.Invalid(uri, shorten(now.URI), "is not the record that the object is bound to: "+remedy))
+		errs = append(errs, field.Invalid(uri, printable.Value(now.URI), "is not the record that the object is bound to: "+remedy))
 	}
 	return errs
 }
@@ -103,7 +104,7 @@ func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 		errs = append(errs, validateSecretReference(secret.SecretRef, at.Child("secretRef"))...)
 		errs = append(errs, validateLength(secret.Recipient, MaxRecipient, at.Child("recipient"))...)
 		if other := secret.SecretsRef; other != nil && *other != secret.SecretRef {
-			errs = append(errs, field.Invalid(at.Child("secretsRef"), shorten(other.Name), "is another spelling of secretRef, which names a different Secret: remove one of the two"))
+			errs = append(errs, field.Invalid(at.Child("secretsRef"), printable.Value(other.Name), "is another spelling of secretRef, which names a different Secret: remove one of the two"))
 		}
 		unchanged := func(was socialweb.ContractSecret) bool { return equality.Semantic.DeepEqual(was, secret) }
 		contract := at.Child("contract")
@@ -111,11 +112,11 @@ func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 		case secret.Contract == "":
 			errs = append(errs, field.Required(contract, "specify the contract that receives the Secret"))
 		case seen[secret.Contract]:
-			errs = append(errs, field.Duplicate(contract, shorten(secret.Contract)))
+			errs = append(errs, field.Duplicate(contract, printable.Value(secret.Contract)))
 		case contractNamed(spec, secret.Contract) != nil:
 		case old != nil && slices.ContainsFunc(old.Secrets, unchanged) && contractNamed(old, secret.Contract) == nil:
 		default:
-			errs = append(errs, field.Invalid(contract, shorten(secret.Contract), "there is no such contract in spec.contracts: declare it, or remove the secret"))
+			errs = append(errs, field.Invalid(contract, printable.Value(secret.Contract), "there is no such contract in spec.contracts: declare it, or remove the secret"))
 		}
 		seen[secret.Contract] = true
 	}

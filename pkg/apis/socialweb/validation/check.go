@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -37,10 +38,10 @@ func validateChecks(spec, old *socialweb.InfraSpec, path *field.Path) field.Erro
 		case check.Contract == "":
 			errs = append(errs, field.Required(at, "specify the contract whose guest is checked"))
 		case counts[check.Contract] == maxGuestChecks+1:
-			errs = append(errs, field.Invalid(at, shorten(check.Contract), fmt.Sprintf("a contract can have at most %d checks: combine some in one command", maxGuestChecks)))
+			errs = append(errs, field.Invalid(at, printable.Value(check.Contract), fmt.Sprintf("a contract can have at most %d checks: combine some in one command", maxGuestChecks)))
 		case contractNamed(spec, check.Contract) != nil:
 		case old == nil || !slices.ContainsFunc(old.Checks, same):
-			errs = append(errs, field.Invalid(at, shorten(check.Contract), "there is no such contract in spec.contracts: declare it, or remove the check"))
+			errs = append(errs, field.Invalid(at, printable.Value(check.Contract), "there is no such contract in spec.contracts: declare it, or remove the check"))
 		}
 	}
 	return errs
@@ -126,16 +127,16 @@ func validateHTTPGet(get *socialweb.HTTPGetCheck, path *field.Path) field.ErrorL
 		errs = append(errs, validateEnum(get.Scheme, []string{"HTTP", "HTTPS"}, path.Child("scheme"))...)
 	}
 	if get.Path != "" && !isRequestPath(get.Path) {
-		errs = append(errs, field.Invalid(path.Child("path"), shorten(get.Path), "specify a path that starts with '/', such as /healthz, and percent-encode special characters"))
+		errs = append(errs, field.Invalid(path.Child("path"), printable.Value(get.Path), "specify a path that starts with '/', such as /healthz, and percent-encode special characters"))
 	}
 	for i, header := range get.HTTPHeaders {
 		switch at := path.Child("httpHeaders").Index(i); {
 		case !httpguts.ValidHeaderFieldName(header.Name):
-			errs = append(errs, field.Invalid(at.Child("name"), shorten(header.Name), "specify a header's name without spaces or a colon, such as Host"))
+			errs = append(errs, field.Invalid(at.Child("name"), printable.Value(header.Name), "specify a header's name without spaces or a colon, such as Host"))
 		case !httpguts.ValidHeaderFieldValue(header.Value):
 			errs = append(errs, field.Invalid(at.Child("value"), field.OmitValueType{}, "must not contain line breaks or other control characters: remove them"))
 		case strings.EqualFold(header.Name, "Host") && !httpguts.ValidHostHeader(header.Value):
-			errs = append(errs, field.Invalid(at.Child("value"), shorten(header.Value), "specify a host name with an optional port, such as app.example.net"))
+			errs = append(errs, field.Invalid(at.Child("value"), printable.Value(header.Value), "specify a host name with an optional port, such as app.example.net"))
 		}
 	}
 	return errs

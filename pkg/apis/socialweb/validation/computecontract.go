@@ -5,6 +5,7 @@ import (
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -47,7 +48,7 @@ func (f specField) shown() any {
 	if f.hidden {
 		return "(not shown)"
 	}
-	return shorten(displayValue(f.now))
+	return printable.Value(displayValue(f.now))
 }
 
 // computeContractFields returns the immutable fields of the spec. These are all fields except

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -84,10 +85,10 @@ func validatePhaseOrder(now, was *socialweb.ComputeContractStatus, path *field.P
 		errs = append(errs, field.Invalid(path.Child("phase"), now.Phase, fmt.Sprintf("cannot change from %s: %s", was.Phase, remedy)))
 	}
 	if now.Winner != was.Winner {
-		errs = append(errs, field.Invalid(path.Child("winner"), shorten(now.Winner), fmt.Sprintf("cannot change from %q: %s", was.Winner, remedy)))
+		errs = append(errs, field.Invalid(path.Child("winner"), printable.Value(now.Winner), fmt.Sprintf("cannot change from %q: %s", was.Winner, remedy)))
 	}
 	if !equality.Semantic.DeepEqual(now.Receipt, was.Receipt) {
-		errs = append(errs, field.Invalid(path.Child("receipt"), shorten(displayValue(now.Receipt)), fmt.Sprintf("cannot change from %s: %s", displayValue(was.Receipt), remedy)))
+		errs = append(errs, field.Invalid(path.Child("receipt"), printable.Value(displayValue(now.Receipt)), fmt.Sprintf("cannot change from %s: %s", displayValue(was.Receipt), remedy)))
 	}
 	return errs
 }

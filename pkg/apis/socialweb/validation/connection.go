@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -32,7 +33,7 @@ func validateConnections(spec, old *socialweb.InfraSpec, path *field.Path) (errs
 			errs = append(errs, field.Invalid(at.Child("localPort"), c.LocalPort, "specify a port from 1 to 65535, or omit the field"))
 		}
 		if c.From == c.To {
-			errs = append(errs, field.Invalid(at.Child("to"), shorten(c.To), "must differ from the field from: a guest reaches its own ports at localhost"))
+			errs = append(errs, field.Invalid(at.Child("to"), printable.Value(c.To), "must differ from the field from: a guest reaches its own ports at localhost"))
 		}
 		same := func(o socialweb.Connection) bool {
 			return o.From == c.From && o.To == c.To && localPort(o) == localPort(c)
@@ -53,11 +54,11 @@ func localPort(c socialweb.Connection) int32 { return cmp.Or(c.LocalPort, c.Port
 func validateEnds(spec *socialweb.InfraSpec, c socialweb.Connection, path *field.Path) (errs field.ErrorList) {
 	const unknown = "there is no such contract in spec.contracts: declare it, or remove the connection"
 	if contractNamed(spec, c.To) == nil {
-		errs = append(errs, field.Invalid(path.Child("to"), shorten(c.To), unknown))
+		errs = append(errs, field.Invalid(path.Child("to"), printable.Value(c.To), unknown))
 	}
 	from, port := contractNamed(spec, c.From), localPort(c)
 	if from == nil {
-		return append(errs, field.Invalid(path.Child("from"), shorten(c.From), unknown))
+		return append(errs, field.Invalid(path.Child("from"), printable.Value(c.From), unknown))
 	}
 	declared := slices.ContainsFunc(from.Ports, func(p socialweb.ContractPort) bool { return p.Port == port })
 	routed := slices.ContainsFunc(spec.Routes, func(r socialweb.Route) bool { return r.Contract == c.From && r.Port == port })

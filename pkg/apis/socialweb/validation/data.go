@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -55,7 +56,7 @@ func validateDataPaths(paths []string, path *field.Path) field.ErrorList {
 	var valid []string
 	for i, dir := range paths {
 		if err := v1alpha1.CheckDataPath(dir, valid...); err != nil {
-			errs = append(errs, field.Invalid(path.Index(i), shorten(dir), err.Error()))
+			errs = append(errs, field.Invalid(path.Index(i), printable.Value(dir), err.Error()))
 			continue
 		}
 		valid = append(valid, dir)
@@ -65,7 +66,7 @@ func validateDataPaths(paths []string, path *field.Path) field.ErrorList {
 
 func validateFrom(from string, path *field.Path) field.ErrorList {
 	if _, err := v1alpha1.ParseFrom(from); err != nil {
-		return field.ErrorList{field.Invalid(path, shorten(from), err.Error())}
+		return field.ErrorList{field.Invalid(path, printable.Value(from), err.Error())}
 	}
 	return nil
 }
@@ -89,12 +90,12 @@ func validateBackups(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 		case entry.Contract == "":
 			errs = append(errs, field.Required(contract, "specify the contract whose data is backed up"))
 		case seen[entry.Contract]:
-			errs = append(errs, field.Duplicate(contract, shorten(entry.Contract)))
+			errs = append(errs, field.Duplicate(contract, printable.Value(entry.Contract)))
 		case contractNamed(spec, entry.Contract) != nil:
 		case old != nil && contractNamed(old, entry.Contract) == nil &&
 			slices.ContainsFunc(old.Backups, func(b socialweb.ContractBackup) bool { return equality.Semantic.DeepEqual(b, entry) }):
 		default:
-			errs = append(errs, field.Invalid(contract, shorten(entry.Contract), "there is no such contract in spec.contracts: declare it, or remove this entry, which deletes no backups"))
+			errs = append(errs, field.Invalid(contract, printable.Value(entry.Contract), "there is no such contract in spec.contracts: declare it, or remove this entry, which deletes no backups"))
 		}
 		seen[entry.Contract] = true
 	}
@@ -141,7 +142,7 @@ func validateGuestData(spec *socialweb.ComputeContractSpec, path *field.Path) fi
 		return append(errs, field.Required(at, "specify the repository for the backups, or remove data"))
 	}
 	if err := v1alpha1.CheckBackupRepository(b.Repository); err != nil {
-		errs = append(errs, field.Invalid(at.Child("repository"), shorten(b.Repository), err.Error()))
+		errs = append(errs, field.Invalid(at.Child("repository"), printable.Value(b.Repository), err.Error()))
 	}
 	if b.SecretRef != nil {
 		errs = append(errs, validateSecretReference(*b.SecretRef, at.Child("secretRef"))...)
@@ -198,7 +199,7 @@ func InfraUpdateWarnings(infra, old *socialweb.Infra) []string {
 		was := contractNamed(&old.Spec, c.Name)
 		for _, dir := range droppedPaths(c, was) {
 			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].data.paths: later backups and the next guest no longer contain %q: to keep it, "+
-				"add it again; if the guest has been replaced by then, also run `kubectl infra restore` with an earlier backup", i, shorten(dir)))
+				"add it again; if the guest has been replaced by then, also run `kubectl infra restore` with an earlier backup", i, printable.Value(dir)))
 		}
 		if c.Data == nil || c.Data.From == "" || c.State != socialweb.ContractRequested || c.Replace == socialweb.ReplaceOnChange {
 			continue

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -29,7 +30,7 @@ func validateExclude(d *socialweb.ContractData, at *field.Path) (errs field.Erro
 	}
 	for i, pattern := range d.Exclude {
 		if problem := patternProblem((*v1alpha1.ContractData)(d), pattern); problem != "" {
-			errs = append(errs, field.Invalid(at.Index(i), shorten(pattern), problem))
+			errs = append(errs, field.Invalid(at.Index(i), printable.Value(pattern), problem))
 		}
 	}
 	return errs

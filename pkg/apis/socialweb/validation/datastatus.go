@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -75,7 +76,7 @@ func validateContractDataStatuses(list []socialweb.ContractDataStatus, path *fie
 		at := path.Index(i)
 		errs = append(errs, validateLabel(d.Contract, at.Child("contract"))...)
 		if d.Contract != "" && seen[d.Contract] {
-			errs = append(errs, field.Duplicate(at.Child("contract"), shorten(d.Contract)))
+			errs = append(errs, field.Duplicate(at.Child("contract"), printable.Value(d.Contract)))
 		}
 		seen[d.Contract] = true
 		errs = append(errs, validateRestoreKey(d.AppliedFrom, at.Child("appliedFrom"))...)
@@ -116,7 +117,7 @@ func validateOptionalID(id string, path *field.Path) field.ErrorList {
 	if id == "" || v1alpha1.IsBackupID(id) {
 		return nil
 	}
-	return field.ErrorList{field.Invalid(path, shorten(id), "not the ID of a backup: must be 8 to 64 lower case hexadecimal digits")}
+	return field.ErrorList{field.Invalid(path, printable.Value(id), "not the ID of a backup: must be 8 to 64 lower case hexadecimal digits")}
 }
 
 // validateRestoreKey checks a result of ContractData.RestoreKey.

@@ -4,6 +4,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -22,7 +23,7 @@ func ValidateDeclaration(spec *socialweb.InfraSpec, path *field.Path) field.Erro
 		c := &spec.Contracts[i]
 		errs = append(errs, validateContract(c, contracts.Index(i))...)
 		if c.Name != "" && seen[c.Name] {
-			errs = append(errs, field.Duplicate(contracts.Index(i).Child("name"), shorten(c.Name)))
+			errs = append(errs, field.Duplicate(contracts.Index(i).Child("name"), printable.Value(c.Name)))
 		}
 		seen[c.Name] = true
 	}

@@ -3,6 +3,7 @@ package validation
 import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -23,7 +24,7 @@ func validatePorts(ports []socialweb.ContractPort, path *field.Path) field.Error
 		case p.Name == PortSSH:
 			errs = append(errs, field.Invalid(at.Child("name"), p.Name, "is reserved for the SSH port that every guest has: rename or remove this port"))
 		case seen[p.Name] && p.Name != "":
-			errs = append(errs, field.Duplicate(at.Child("name"), shorten(p.Name)))
+			errs = append(errs, field.Duplicate(at.Child("name"), printable.Value(p.Name)))
 		}
 		seen[p.Name] = true
 		errs = append(errs, validatePort(p.Port, at.Child("port"))...)

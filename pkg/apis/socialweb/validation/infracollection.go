@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
@@ -58,7 +59,7 @@ func validateCollectionUpdate(m, old *metav1.ObjectMeta, spec, was *socialweb.In
 	errs := apivalidation.ValidateObjectMetaUpdate(m, old, field.NewPath("metadata"))
 	path := field.NewPath("spec")
 	if spec.RepoRef.Name != was.RepoRef.Name {
-		errs = append(errs, field.Invalid(path.Child("repoRef", "name"), shorten(spec.RepoRef.Name),
+		errs = append(errs, field.Invalid(path.Child("repoRef", "name"), printable.Value(spec.RepoRef.Name),
 			fmt.Sprintf("cannot change from %q: create another collection for another repository", was.RepoRef.Name)))
 	}
 	if !equality.Semantic.DeepEqual(spec, was) {
@@ -108,7 +109,7 @@ func validateChildren(children []socialweb.CollectionChild, collection string, p
 		}
 		errs = append(errs, validateRecordURI(c.URI, collection, at.Child("uri"))...)
 		if seen[c.URI] {
-			errs = append(errs, field.Duplicate(at.Child("uri"), shorten(c.URI)))
+			errs = append(errs, field.Duplicate(at.Child("uri"), printable.Value(c.URI)))
 		}
 		seen[c.URI] = true
 		errs = append(errs, validateChild(c, at)...)

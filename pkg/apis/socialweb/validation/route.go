@@ -10,6 +10,7 @@ import (
 	utilvalidation "k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -31,7 +32,7 @@ func validateRoutes(routes []socialweb.Route, path *field.Path) field.ErrorList 
 	for i, r := range routes {
 		at := path.Index(i)
 		if fault := hostFault(r.Host); fault != "" {
-			errs = append(errs, field.Invalid(at.Child("host"), shorten(r.Host), fault))
+			errs = append(errs, field.Invalid(at.Child("host"), printable.Value(r.Host), fault))
 		} else if slices.ContainsFunc(routes[:i], func(o socialweb.Route) bool { return o.Host == r.Host }) {
 			errs = append(errs, field.Duplicate(at.Child("host"), r.Host))
 		}
@@ -61,7 +62,7 @@ func hostFault(host string) string {
 	case strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII }):
 		return "must be ASCII: write an international name in its Punycode form, which starts with xn--"
 	case host != strings.ToLower(host):
-		return fmt.Sprintf("must be lower case: use %q", shorten(strings.ToLower(host)))
+		return fmt.Sprintf("must be lower case: use %q", printable.Value(strings.ToLower(host)))
 	case strings.HasSuffix(host, "."):
 		return "must not end with a dot: remove the last dot"
 	case len(host) > utilvalidation.DNS1123SubdomainMaxLength,
@@ -80,7 +81,7 @@ func validateLinks(links []socialweb.RouteLink, path *field.Path) field.ErrorLis
 		at := path.Index(i)
 		errs = append(errs, validateLabel(l.Name, at.Child("name"))...)
 		if slices.ContainsFunc(links[:i], func(o socialweb.RouteLink) bool { return o.Name == l.Name }) {
-			errs = append(errs, field.Duplicate(at.Child("name"), shorten(l.Name)))
+			errs = append(errs, field.Duplicate(at.Child("name"), printable.Value(l.Name)))
 		}
 		// The error omits the value, which may be the token itself.
 		if !sha256Hex.MatchString(l.SHA256) || l.SHA256 == v1alpha1.HashRouteToken("") {

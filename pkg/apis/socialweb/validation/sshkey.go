@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // validateSSHKey checks one line of an authorized_keys file. A line consists of options, the
@@ -87,7 +89,7 @@ func unsupportedOption(line string) string {
 	}
 	for _, option := range options {
 		if name, _, _ := strings.Cut(option, "="); !slices.Contains(supportedOptions, strings.ToLower(name)) {
-			return shorten(name)
+			return printable.Value(name)
 		}
 	}
 	return ""

@@ -8,6 +8,7 @@ import (
 	metav1validation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -61,7 +62,7 @@ func validateContractStatuses(contracts []socialweb.ContractStatus, path *field.
 		at := path.Index(i)
 		errs = append(errs, validateLabel(c.Name, at.Child("name"))...)
 		if c.Name != "" && seen[c.Name] {
-			errs = append(errs, field.Duplicate(at.Child("name"), shorten(c.Name)))
+			errs = append(errs, field.Duplicate(at.Child("name"), printable.Value(c.Name)))
 		}
 		seen[c.Name] = true
 		errs = append(errs, validateEnum(c.Phase, contractPhases, at.Child("phase"))...)
@@ -90,7 +91,7 @@ func validateRequests(requests []socialweb.ContractRequest, path *field.Path) fi
 		at := path.Index(i)
 		errs = append(errs, validateLabel(r.Contract, at.Child("contract"))...)
 		if r.Contract != "" && seen[r.Contract] {
-			errs = append(errs, field.Duplicate(at.Child("contract"), shorten(r.Contract)))
+			errs = append(errs, field.Duplicate(at.Child("contract"), printable.Value(r.Contract)))
 		}
 		seen[r.Contract] = true
 		errs = append(errs, validateSubdomain(r.ComputeContract, at.Child("computeContract"))...)
@@ -124,7 +125,7 @@ func validateRecordStatus(r *socialweb.RecordStatus, path *field.Path) field.Err
 	}
 	errs = append(errs, validateRev(r.Rev, path.Child("rev"))...)
 	if r.DeclarationHash != "" && !declarationHash.MatchString(r.DeclarationHash) {
-		errs = append(errs, field.Invalid(path.Child("declarationHash"), shorten(r.DeclarationHash), "not a sha256: must be 64 lower case hexadecimal digits"))
+		errs = append(errs, field.Invalid(path.Child("declarationHash"), printable.Value(r.DeclarationHash), "not a sha256: must be 64 lower case hexadecimal digits"))
 	}
 	if r.Direction != "" {
 		errs = append(errs, validateEnum(r.Direction, directions, path.Child("direction"))...)
@@ -138,7 +139,7 @@ func validateRev(rev string, path *field.Path) field.ErrorList {
 		return nil
 	}
 	if _, err := syntax.ParseTID(rev); err != nil {
-		return field.ErrorList{field.Invalid(path, shorten(rev), "not a repository revision: must be 13 characters, such as 3jzfcijpj2z2a")}
+		return field.ErrorList{field.Invalid(path, printable.Value(rev), "not a repository revision: must be 13 characters, such as 3jzfcijpj2z2a")}
 	}
 	return nil
 }

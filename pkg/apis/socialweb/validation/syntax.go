@@ -36,7 +36,7 @@ func validateLabel(value string, path *field.Path) field.ErrorList {
 	}
 	var errs field.ErrorList
 	for _, msg := range utilvalidation.IsDNS1123Label(value) {
-		errs = append(errs, field.Invalid(path, shorten(value), msg))
+		errs = append(errs, field.Invalid(path, printable.Value(value), msg))
 	}
 	return errs
 }
@@ -48,7 +48,7 @@ func validateSubdomain(value string, path *field.Path) field.ErrorList {
 	}
 	var errs field.ErrorList
 	for _, msg := range utilvalidation.IsDNS1123Subdomain(value) {
-		errs = append(errs, field.Invalid(path, shorten(value), msg))
+		errs = append(errs, field.Invalid(path, printable.Value(value), msg))
 	}
 	return errs
 }
@@ -59,7 +59,7 @@ func validateDID(value string, path *field.Path) field.ErrorList {
 		return field.ErrorList{field.TooLong(path, value, MaxDID)}
 	}
 	if _, err := syntax.ParseDID(value); err != nil {
-		return field.ErrorList{field.Invalid(path, shorten(value), "not a DID: use a value such as did:plc:ewvi7nxzyoun6zhxrhs64oiz or did:web:example.com")}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), "not a DID: use a value such as did:plc:ewvi7nxzyoun6zhxrhs64oiz or did:web:example.com")}
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func validateRecordURI(value, collection string, path *field.Path) field.ErrorLi
 		return field.ErrorList{field.TooLong(path, value, MaxATURI)}
 	}
 	invalid := func(format string, args ...any) field.ErrorList {
-		return field.ErrorList{field.Invalid(path, shorten(value), fmt.Sprintf(format, args...))}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), fmt.Sprintf(format, args...))}
 	}
 	uri, err := syntax.ParseATURI(value)
 	if err != nil {
@@ -93,7 +93,7 @@ func validateRecordURI(value, collection string, path *field.Path) field.ErrorLi
 // validateCID checks a content identifier.
 func validateCID(value string, path *field.Path) field.ErrorList {
 	if _, err := syntax.ParseCID(value); err != nil {
-		return field.ErrorList{field.Invalid(path, shorten(value), "not a CID: copy it from the record")}
+		return field.ErrorList{field.Invalid(path, printable.Value(value), "not a CID: copy it from the record")}
 	}
 	return nil
 }
@@ -114,6 +114,3 @@ func displayValue(value any) string {
 	}
 	return strings.Trim(string(raw), `"`)
 }
-
-// shorten truncates a value for use in an error message.
-func shorten(value string) string { return printable.Truncate(value, 80) }

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -36,7 +37,7 @@ func InfraWarnings(spec *socialweb.InfraSpec) []string {
 			}
 		}
 		if !slices.Contains(policies, c.Policy) {
-			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].policy: %q is not one of %s: the contract waits for a custom fulfiller that implements this policy", i, shorten(c.Policy), strings.Join(policies[1:], ", ")))
+			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].policy: %q is not one of %s: the contract waits for a custom fulfiller that implements this policy", i, printable.Value(c.Policy), strings.Join(policies[1:], ", ")))
 		}
 	}
 	return slices.Concat(warnings, dataWarnings(spec), routeWarnings(spec), tcpRouteWarnings(spec), checkWarnings(spec))

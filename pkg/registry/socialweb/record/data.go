@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
@@ -50,7 +51,7 @@ func decodeData(contract map[string]any, path *field.Path) (*socialweb.ContractD
 	if word := text(m, "maxSize"); word != "" {
 		q, err := quantity.Parse(word)
 		if err != nil {
-			return d, field.ErrorList{field.Invalid(path.Child("maxSize"), shorten(word), "not a quantity: use a value such as '50Gi'")}
+			return d, field.ErrorList{field.Invalid(path.Child("maxSize"), printable.Value(word), "not a quantity: use a value such as '50Gi'")}
 		}
 		d.MaxSize = &q
 	}

@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
@@ -61,7 +62,7 @@ func decodeDeclaration(record map[string]any, ephemeral bool) (*socialweb.Epheme
 	if v := text(record, "endWhen"); v != "" {
 		end, ok := endings[v]
 		if !ok {
-			faults = append(faults, field.NotSupported(field.NewPath("endWhen"), shorten(v), []string{"complete", "deadline"}))
+			faults = append(faults, field.NotSupported(field.NewPath("endWhen"), printable.Value(v), []string{"complete", "deadline"}))
 			end = socialweb.EndComplete
 		}
 		d.EndWhen = end
@@ -79,14 +80,14 @@ func decodeContract(m map[string]any, path *field.Path) (socialweb.Contract, fie
 		at, known := path.Child("state"), []string{"staged", "requested", "released"}
 		if v, there := m["state"]; there {
 			word, _ := v.(string)
-			faults = append(faults, field.NotSupported(at, shorten(word), known))
+			faults = append(faults, field.NotSupported(at, printable.Value(word), known))
 		} else {
 			faults = append(faults, field.Required(at, "specify the desired state of the contract: staged, requested or released"))
 		}
 	}
 	replace, ok := replaces[text(m, "replace")]
 	if !ok {
-		faults = append(faults, field.NotSupported(path.Child("replace"), shorten(text(m, "replace")), []string{"never", "onfailure", "onchange"}))
+		faults = append(faults, field.NotSupported(path.Child("replace"), printable.Value(text(m, "replace")), []string{"never", "onfailure", "onchange"}))
 	}
 	resources, fault := decodeResources(m, path.Child("resources"))
 	faults = append(faults, fault...)

@@ -17,9 +17,8 @@ import (
 const (
 	// maxFaults is the number of errors that are listed. Further errors are only counted.
 	maxFaults = 5
-	// maxFault is the maximum length of one error, and maxValue is the maximum length of one quoted
-	// value. Both are in bytes.
-	maxFault, maxValue = 400, 80
+	// maxFault is the maximum length of one error, in bytes.
+	maxFault = 400
 )
 
 // mergeFaults combines a record's type errors with its API validation errors, and sorts them by
@@ -69,6 +68,3 @@ func invalid(faults field.ErrorList) error {
 	}
 	return &recordmap.InvalidRecordError{Field: faults[0].Field, Reason: printable.Line(strings.Join(messages, "; "))}
 }
-
-// shorten truncates a value for use in an error message.
-func shorten(value string) string { return printable.Truncate(value, maxValue) }

@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
@@ -53,7 +54,7 @@ func decodeResources(contract map[string]any, path *field.Path) (*socialweb.Comp
 		}
 		q, err := quantity.Parse(word)
 		if err != nil {
-			faults = append(faults, field.Invalid(path.Child(key), shorten(word), "not a quantity: use a value such as '500m', '2' or '512Mi'"))
+			faults = append(faults, field.Invalid(path.Child(key), printable.Value(word), "not a quantity: use a value such as '500m', '2' or '512Mi'"))
 			continue
 		}
 		*to = &q

@@ -5,6 +5,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -24,10 +25,10 @@ func encodePower(c *socialweb.Contract, out map[string]any) {
 func decodePower(m map[string]any, c *socialweb.Contract, path *field.Path) (faults field.ErrorList) {
 	var ok bool
 	if c.PowerState, ok = powerStates[text(m, "powerState")]; !ok {
-		faults = append(faults, field.NotSupported(path.Child("powerState"), shorten(text(m, "powerState")), []string{"running", "stopped"}))
+		faults = append(faults, field.NotSupported(path.Child("powerState"), printable.Value(text(m, "powerState")), []string{"running", "stopped"}))
 	}
 	if c.OnPowerOff, ok = powerOffPolicies[text(m, "onPowerOff")]; !ok {
-		faults = append(faults, field.NotSupported(path.Child("onPowerOff"), shorten(text(m, "onPowerOff")), []string{"release", "stop"}))
+		faults = append(faults, field.NotSupported(path.Child("onPowerOff"), printable.Value(text(m, "onPowerOff")), []string{"release", "stop"}))
 	}
 	c.RestartToken = text(m, "restartToken")
 	return faults

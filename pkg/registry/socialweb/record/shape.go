@@ -8,6 +8,7 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
@@ -126,7 +127,7 @@ func redact(v any, key string) any {
 func invalidValue(path *field.Path, v any, remedy string) *field.Error {
 	switch t := v.(type) {
 	case string:
-		return field.Invalid(path, shorten(t), remedy)
+		return field.Invalid(path, printable.Value(t), remedy)
 	case int64, bool:
 		return field.Invalid(path, t, remedy)
 	default:

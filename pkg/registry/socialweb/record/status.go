@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
@@ -99,7 +100,7 @@ func markEnded(record map[string]any, p parts) {
 		ended.Message += " at " + formatTime(*at)
 	}
 	if reason := text(status, "endReason"); reason != "" {
-		ended.Message += fmt.Sprintf(" (%q)", shorten(reason))
+		ended.Message += fmt.Sprintf(" (%q)", printable.Value(reason))
 	}
 	ended.Message += "; create a new deployment to run its contracts again"
 	meta.SetStatusCondition(&p.status.Conditions, ended)
