@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -64,42 +63,7 @@ func (c *Client) checkAccount(ctx context.Context, guest *v1alpha1.ComputeContra
 		"see kubectl infra status, and try again later", repo)
 }
 
-// checkPowerChange is like checkAccount, for the contracts whose guests an edit starts, stops or restarts.
-func (c *Client) checkPowerChange(ctx context.Context, d *Deployment, edit ContractEdit, contracts []string) error {
-	for _, name := range contracts {
-		fields := edit(d, d.Declared(name))
-		restarts := fields["restartToken"] != ""
-		state := v1alpha1.PowerState(fields["powerState"])
-		if !restarts && state == "" {
-			continue
-		}
-		p, err := c.pair(ctx, DeclaredGuest{d, name})
-		if err != nil || !p.running() { // The edit does not require access to ComputeContracts.
-			continue
-		}
-		stops := state == v1alpha1.PowerStopped
-		if !restarts && stops == compute.Stopped(p.current) { // The edit only withdraws a pending request.
-			continue
-		}
-		if err := c.checkAccount(ctx, p.current); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // moveUnderWay reports whether a contract has a replacement, other than one that cannot get a guest until an outage has ended.
 func (p *guestPair) moveUnderWay() bool {
 	return p.next != nil && (view.GuestExists(p.next) || recordsObstacle(p.next) == "")
-}
-
-// withOutage replaces the progress of a replacement if that waits for the PDS.
-func (p *guestPair) withOutage(progress Progress) Progress {
-	if progress.ready || progress.blocked || progress.Bytes > 0 || p.moveUnderWay() {
-		return progress
-	}
-	if obstacle := recordsObstacle(cmp.Or(p.next, p.current)); obstacle != "" {
-		return Progress{Obstacle: obstacle}
-	}
-	return progress
 }

@@ -146,16 +146,6 @@ func TestOutageThatOnlyAnotherGuestHasNoticedIsKnown(t *testing.T) {
 	require.ErrorContains(t, err, "nothing was changed")
 }
 
-func TestMoveThatWaitsForThePDSIsNotUnderWay(t *testing.T) {
-	p := movingPair()
-	p.next.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
-	require.True(t, p.moveUnderWay(), "the new guest exists")
-	p.next.Status.Receipt = nil
-	require.False(t, p.moveUnderWay())
-	p.next.Status.Conditions = nil
-	require.True(t, p.moveUnderWay())
-}
-
 func TestMoveThatWaitsForThePDSBlocksNoUpdate(t *testing.T) {
 	w := newOutageWorld(t)
 	w.Deployment.Status.Replacements = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "next", UID: "next"}}

@@ -10,7 +10,6 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/internal/model/view"
-	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -78,22 +77,4 @@ func checkAddition(d *Deployment, contract string, public bool) error {
 		return fmt.Errorf("%s is private: omit --public", d.Describe())
 	}
 	return nil
-}
-
-// AwaitContractReady waits until one guest of a deployment is ready, whatever the state of the others.
-func (c *Client) AwaitContractReady(ctx context.Context, g DeclaredGuest, o *DataOptions) (*Deployment, error) {
-	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
-		progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
-		if err != nil || !progress.ready {
-			return progress, err
-		}
-		if find.First(p.Deployment.Status.Contracts, func(s v1alpha1.ContractStatus) bool { return s.Name == g.Contract }).Phase != v1alpha1.ContractPhaseDeployed {
-			return Progress{Step: "Applying the user data"}, nil
-		}
-		return startOf(p.current)
-	})
-	if err != nil {
-		return nil, err
-	}
-	return p.Deployment, nil
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
@@ -48,19 +47,4 @@ func (c *Client) setBackupLimit(ctx context.Context, g DeclaredGuest, limit *res
 		}
 		return blocked("data.maxSize is saved, but does not apply to the guest yet: see kubectl infra status " + g.Deployment.Name), nil
 	})
-}
-
-// raiseLimitFirst applies a higher data.maxSize before an update, because its builds and its backup can require that.
-func (u *ProjectUpdate) raiseLimitFirst(ctx context.Context, wanted *v1alpha1.ContractData) error {
-	g := u.Project.Guest()
-	if wanted.SizeLimit() <= g.Deployment.Declared(g.Contract).Data.SizeLimit() {
-		return nil
-	}
-	result, err := u.Client.setBackupLimit(ctx, g, wanted.MaxSize, u.Options)
-	if err != nil {
-		return fmt.Errorf("the project was not updated: %w", err)
-	}
-	u.report("Raised the limit of the backups to " + units.FormatSize(wanted.SizeLimit()))
-	u.Project.Infra = result.Deployment
-	return nil
 }

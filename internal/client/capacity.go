@@ -127,18 +127,6 @@ func CheckDisk(o *hostingv1.ComputeOffer, data ...int64) error {
 		units.FormatSize(needed), units.FormatSize(free))
 }
 
-// checkOwnDisk is like CheckOwnRoom for the data that a replacement restores. Hosts admit a guest without knowing its data.
-func (c *Client) checkOwnDisk(ctx context.Context, contract *v1alpha1.Contract, bytes int64, o *DataOptions) error {
-	if fitsAnyHost(bytes) {
-		return nil
-	}
-	offer := c.soleOwnOffer(ctx, contract.BidderDIDs)
-	if offer == nil {
-		return nil
-	}
-	return offer.checkCopy(contract, bytes, o.StopFirst)
-}
-
 func (o *HostOffer) checkCopy(contract *v1alpha1.Contract, bytes int64, stopFirst bool) error {
 	size := guestsize.Effective(o.object.Spec.Provider, guestsize.Size(ptr.Deref(contract.Resources, v1alpha1.ComputeResources{})))
 	oldDiskGivesWay := stopFirst && len(excesses(o.object.Spec.Capacity, WithGuest(o.Used, size))) > 0
@@ -147,14 +135,6 @@ func (o *HostOffer) checkCopy(contract *v1alpha1.Contract, bytes int64, stopFirs
 			"On the server, run: sudo infra-apiserver standalone setup --start --capacity guests=%d", err, *o.Used.Guests)
 	}
 	return nil
-}
-
-// dataToMove returns the size of the newest backup. It returns 0 if a new guest already has its place.
-func (p *guestPair) dataToMove() int64 {
-	if known := p.remembered().Backups; len(known) > 0 && p.next == nil {
-		return known[0].Size
-	}
-	return 0
 }
 
 // soleOwnOffer returns the account's own offer if no other host may bid, and if none of its guests is about to make room.

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -52,10 +50,6 @@ type ChangeResult struct {
 	// that required a change.
 	Selected, Changed []string
 }
-
-// conflicts is the backoff for a patch that fails with a conflict. The patch is retried for a few
-// seconds, because a controller may be updating the status at the same time.
-var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
 // ChangeContracts edits contracts of a deployment. If another client changes the deployment at the
 // same time, ChangeContracts reads the deployment again and retries.
@@ -152,9 +146,6 @@ func (change *ContractChange) send(ctx context.Context, c *Client, d *Deployment
 	*d = *view.AsDeployment(obj)
 	return nil
 }
-
-// stageTimeout is how long a request waits for the controller to stage a contract.
-const stageTimeout = 30 * time.Second
 
 // CheckRequestable returns an error if a request would start no guest, because one of the contracts
 // has ended. If such a contract has just been staged, CheckRequestable waits for the controller,

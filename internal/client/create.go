@@ -13,10 +13,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// GuestContract is the name of the only contract of a deployment from TemporaryDeployment or
-// LastingDeployment.
-const GuestContract = "guest"
-
 // GuestOptions describes a guest to request.
 type GuestOptions struct {
 	// Image is the name of an image in the bidder's offering. If it is empty, the bidder chooses.

@@ -128,3 +128,13 @@ func manifestOf(d *Deployment) any {
 	obj.GetObjectKind().SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(d.Kind.Name))
 	return obj
 }
+
+func TestMoveThatWaitsForThePDSIsNotUnderWay(t *testing.T) {
+	p := movingPair()
+	p.next.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
+	require.True(t, p.moveUnderWay(), "the new guest exists")
+	p.next.Status.Receipt = nil
+	require.False(t, p.moveUnderWay())
+	p.next.Status.Conditions = nil
+	require.True(t, p.moveUnderWay())
+}

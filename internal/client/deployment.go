@@ -70,3 +70,11 @@ func requestedPrivately(d *Deployment, award recovery.Award, contract string) bo
 func NoSuchContract(d *Deployment, quoted ...string) error {
 	return fmt.Errorf("%s has no contract %s: its contracts are %s", d.Describe(), strings.Join(quoted, ", "), strings.Join(d.ContractNames(), ", "))
 }
+
+// backupsMissing returns an error if a requested contract gets no guest because spec.backups lacks its entry.
+func backupsMissing(d *Deployment, contract string) error {
+	if !d.HasData(contract) || d.Declared(contract).State != v1alpha1.ContractRequested {
+		return nil
+	}
+	return DeclaredGuest{d, contract}.requireData()
+}

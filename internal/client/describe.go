@@ -2,18 +2,14 @@ package client
 
 import (
 	"encoding/json"
-	"fmt"
-	"strconv"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/duration"
 	"sigs.k8s.io/yaml"
 
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
-	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -34,27 +30,6 @@ func Fate(d *Deployment, contract string, skipBackup bool) string {
 		return disk + " Its backups are kept, but the changes since the last one are not backed up."
 	}
 	return disk + " Its backups are kept, and it takes a final one if it is running and reachable."
-}
-
-// Usage returns the offer's guests, CPU, memory and storage, each in the form USED/CAPACITY.
-func (o *HostOffer) Usage() []string {
-	const unlimited = "unlimited"
-	cores := func(q *resource.Quantity) string { return q.String() }
-	bytes := func(q *resource.Quantity) string { return units.FormatSize(q.Value()) }
-	share := func(used, limit *resource.Quantity, format func(*resource.Quantity) string) string {
-		if limit == nil {
-			return format(used) + "/" + unlimited
-		}
-		return format(used) + "/" + format(limit)
-	}
-	guests := unlimited
-	if o.Capacity.Guests != nil {
-		guests = strconv.Itoa(int(*o.Capacity.Guests))
-	}
-	return []string{
-		fmt.Sprintf("%d/%s", *o.Used.Guests, guests), share(o.Used.CPU, o.Capacity.CPU, cores),
-		share(o.Used.Memory, o.Capacity.Memory, bytes), share(o.Used.Storage, o.Capacity.Storage, bytes),
-	}
 }
 
 // Draft returns the manifest of a deployment that does not exist yet. The manifest has no status.

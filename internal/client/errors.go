@@ -1,16 +1,6 @@
 package client
 
-import (
-	"errors"
+import guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 
-	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
-)
-
-var (
-	// ErrGuestUnreachable means that a guest has not answered.
-	ErrGuestUnreachable = guestclient.ErrUnreachable
-	// errReverted means that another client has undone the edit for which an operation waits.
-	errReverted = errors.New("the contract was edited again, or the move was aborted")
-	// errNoSuchBackup means that the repository has no backup with the requested ID.
-	errNoSuchBackup = errors.New("the backup does not exist")
-)
+// ErrGuestUnreachable means that a guest has not answered.
+var ErrGuestUnreachable = guestclient.ErrUnreachable

@@ -2,10 +2,12 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/origin"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -130,4 +132,39 @@ func (g DirectGuest) replaceAdvice() string {
 		return fmt.Sprintf("kubectl infra stage %s/%s %s, then request it", strings.ToLower(owner.Kind), owner.Name, g.ComputeContract.Labels[v1alpha1.LabelContract])
 	}
 	return "delete the ComputeContract, and create it again"
+}
+
+// GuestContract is the name of the only contract of a deployment from TemporaryDeployment or
+// LastingDeployment.
+const GuestContract = "guest"
+
+// StoppedError explains why a guest is not running, or returns nil if it is not stopped.
+func StoppedError(cc *v1alpha1.ComputeContract) error {
+	if c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionGuestStopped); c != nil && c.Status == metav1.ConditionTrue {
+		return errors.New(printable.Line(c.Message))
+	}
+	return nil
+}
+
+// args returns the arguments that name the guest in a command.
+func (g DeclaredGuest) args() string { return g.Deployment.Arg() + " " + g.Contract }
+
+// Repository returns the path of the contract's repository, relative to its backup location.
+func (g DeclaredGuest) Repository() string {
+	return v1alpha1.BackupRepository(g.Deployment.Name, g.Contract)
+}
+
+// requireData returns an error if the contract is not set up for backups.
+func (g DeclaredGuest) requireData() error {
+	switch d := g.Deployment; {
+	case d.Kind != Infras:
+		return fmt.Errorf("%s has no backups, because only the contracts of an Infra can declare data", g)
+	case !d.HasData(g.Contract):
+		return fmt.Errorf("%s declares no data, so it is not backed up; to back up a directory, replace /srv in this command:\n  "+
+			`kubectl patch infra %s -p '{"spec":{"contracts":[{"name":%q,"data":{"paths":["/srv"]}}],"backups":[{"contract":%[3]q}]}}'`, g, d.Name, g.Contract)
+	case d.Spec.BackupOf(g.Contract) == nil:
+		return fmt.Errorf("%s has no entry in spec.backups; to use the default storage, run:\n  "+
+			`kubectl patch infra %s -p '{"spec":{"backups":[{"contract":%q}]}}'`, g, d.Name, g.Contract)
+	}
+	return nil
 }

@@ -8,8 +8,6 @@ type handleHolder interface {
 	handleField() (did string, handle *string)
 }
 
-func (g *HostedGuest) handleField() (did string, handle *string)  { return g.Tenant, &g.Handle }
-func (d *HostedDisk) handleField() (did string, handle *string)   { return d.Tenant, &d.Handle }
 func (g *GuestSummary) handleField() (did string, handle *string) { return g.Host, &g.HostHandle }
 
 // AddHandles sets the handle of each item's account, if that handle can be verified in time.

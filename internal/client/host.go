@@ -3,13 +3,17 @@ package client
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strconv"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
 	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -146,4 +150,25 @@ func (h *Host) AddHandles(ctx context.Context, ids *Identities) {
 	slices.SortFunc(h.Guests, func(a, b HostedGuest) int {
 		return cmp.Or(cmp.Compare(a.Account(), b.Account()), a.CreatedAt.Compare(b.CreatedAt.Time), cmp.Compare(a.Name, b.Name))
 	})
+}
+
+// Usage returns the offer's guests, CPU, memory and storage, each in the form USED/CAPACITY.
+func (o *HostOffer) Usage() []string {
+	const unlimited = "unlimited"
+	cores := func(q *resource.Quantity) string { return q.String() }
+	bytes := func(q *resource.Quantity) string { return units.FormatSize(q.Value()) }
+	share := func(used, limit *resource.Quantity, format func(*resource.Quantity) string) string {
+		if limit == nil {
+			return format(used) + "/" + unlimited
+		}
+		return format(used) + "/" + format(limit)
+	}
+	guests := unlimited
+	if o.Capacity.Guests != nil {
+		guests = strconv.Itoa(int(*o.Capacity.Guests))
+	}
+	return []string{
+		fmt.Sprintf("%d/%s", *o.Used.Guests, guests), share(o.Used.CPU, o.Capacity.CPU, cores),
+		share(o.Used.Memory, o.Capacity.Memory, bytes), share(o.Used.Storage, o.Capacity.Storage, bytes),
+	}
 }

@@ -93,3 +93,5 @@ func (c *Client) DeleteKeptDisk(ctx context.Context, name string, timeout time.D
 	}
 	return nil
 }
+
+func (d *HostedDisk) handleField() (did string, handle *string) { return d.Tenant, &d.Handle }

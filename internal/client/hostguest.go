@@ -149,3 +149,5 @@ func keptSeconds(d *v1alpha1.ManagedDeployment, offer *v1alpha1.ComputeOffer) in
 	}
 	return ptr.Deref(cmp.Or(d.Spec.KeepSeconds, offer.Spec.KeepEndedSeconds), 0)
 }
+
+func (g *HostedGuest) handleField() (did string, handle *string) { return g.Tenant, &g.Handle }

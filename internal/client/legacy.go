@@ -27,14 +27,6 @@ func legacyNoOffering(cc *v1alpha1.ComputeContract, bidderFound *metav1.Conditio
 	return len(cc.Spec.BidderDIDs) == 1 && strings.HasSuffix(bidderFound.Message, "it has no offering")
 }
 
-// legacyMissingFrom derives status.data.missingFrom from a condition with the reason BackupNotFound.
-func legacyMissingFrom(cc *v1alpha1.ComputeContract, notFound *metav1.Condition) string {
-	if strings.Contains(notFound.Message, cc.Spec.Data.From) {
-		return cc.Spec.Data.From
-	}
-	return ""
-}
-
 // addLegacyHandover adds the progress of a move to a status that was derived from conditions.
 func (v *guestView) addLegacyHandover(status *v1alpha1.GuestStatus) {
 	if v.Deployment.Status.StateOf(v.Contract) != nil || status.State != v1alpha1.GuestMoving || v.Replacement == nil {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -304,4 +305,15 @@ func revert[T any](changed *[]string, name string, field *T, value T) {
 	if !equality.Semantic.DeepEqual(*field, value) {
 		*field, *changed = value, append(*changed, name)
 	}
+}
+
+// withOutage replaces the progress of a replacement if that waits for the PDS.
+func (p *guestPair) withOutage(progress Progress) Progress {
+	if progress.ready || progress.blocked || progress.Bytes > 0 || p.moveUnderWay() {
+		return progress
+	}
+	if obstacle := recordsObstacle(cmp.Or(p.next, p.current)); obstacle != "" {
+		return Progress{Obstacle: obstacle}
+	}
+	return progress
 }

@@ -45,19 +45,3 @@ func (c *Client) offerFaultLine(ctx context.Context, d *Deployment) string {
 	}
 	return ""
 }
-
-// noGuestAdvice says why a ComputeContract has no guest, or how to wait for it.
-func (c *Client) noGuestAdvice(ctx context.Context, g GuestRef, name string) string {
-	cc, err := c.ComputeContract(ctx, name)
-	if err != nil || cc.Status.Winner != "" {
-		return g.waitAdvice()
-	}
-	if fault := c.offerFault(ctx, &cc.Spec); fault != "" {
-		return fault
-	}
-	if compute.FindsNoBid(cc) {
-		search := compute.Condition(cc, v1alpha1.ConditionBidderFound, metav1.ConditionFalse)
-		return printable.Line(search.Message) + "; to wait for a host: " + g.waitAdvice()
-	}
-	return g.waitAdvice()
-}

@@ -143,10 +143,26 @@ func (c *Client) SkipStopBackup(ctx context.Context, name string) error {
 	})
 }
 
-// StoppedError explains why a guest is not running, or returns nil if it is not stopped.
-func StoppedError(cc *v1alpha1.ComputeContract) error {
-	if c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionGuestStopped); c != nil && c.Status == metav1.ConditionTrue {
-		return errors.New(printable.Line(c.Message))
+// checkPowerChange is like checkAccount, for the contracts whose guests an edit starts, stops or restarts.
+func (c *Client) checkPowerChange(ctx context.Context, d *Deployment, edit ContractEdit, contracts []string) error {
+	for _, name := range contracts {
+		fields := edit(d, d.Declared(name))
+		restarts := fields["restartToken"] != ""
+		state := v1alpha1.PowerState(fields["powerState"])
+		if !restarts && state == "" {
+			continue
+		}
+		p, err := c.pair(ctx, DeclaredGuest{d, name})
+		if err != nil || !p.running() { // The edit does not require access to ComputeContracts.
+			continue
+		}
+		stops := state == v1alpha1.PowerStopped
+		if !restarts && stops == compute.Stopped(p.current) { // The edit only withdraws a pending request.
+			continue
+		}
+		if err := c.checkAccount(ctx, p.current); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -246,4 +247,19 @@ func (u *ProjectUpdate) Previous(ctx context.Context) (archive []byte, backup st
 		result.Backup = ""
 	}
 	return result.Archive, result.Backup, nil
+}
+
+// raiseLimitFirst applies a higher data.maxSize before an update, because its builds and its backup can require that.
+func (u *ProjectUpdate) raiseLimitFirst(ctx context.Context, wanted *v1alpha1.ContractData) error {
+	g := u.Project.Guest()
+	if wanted.SizeLimit() <= g.Deployment.Declared(g.Contract).Data.SizeLimit() {
+		return nil
+	}
+	result, err := u.Client.setBackupLimit(ctx, g, wanted.MaxSize, u.Options)
+	if err != nil {
+		return fmt.Errorf("the project was not updated: %w", err)
+	}
+	u.report("Raised the limit of the backups to " + units.FormatSize(wanted.SizeLimit()))
+	u.Project.Infra = result.Deployment
+	return nil
 }

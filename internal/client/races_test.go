@@ -9,11 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
-
-	"socialweb.computer/infra-apiserver/internal/model/view"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // vanishingServer returns a client whose server has the Infra "web", but answers each DELETE with
@@ -34,12 +30,6 @@ func vanishingServer(t *testing.T, requests int) *Client {
 	c, err := New(&rest.Config{Host: server.URL, QPS: 0.0001, Burst: requests})
 	require.NoError(t, err)
 	return c
-}
-
-func TestDeleteAcceptsADeploymentThatVanishes(t *testing.T) {
-	t.Parallel()
-	d := view.AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}})
-	require.NoError(t, vanishingServer(t, 2).Delete(t.Context(), &Deletion{Deployment: d}, false))
 }
 
 // The rate limiter refuses every request of a poll. The poll must end with its timeout.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -46,3 +47,38 @@ func (c *Client) AwaitService(ctx context.Context, g DeclaredGuest, o *DataOptio
 	}
 	return compute.Data(p.current).Restored, nil
 }
+
+// AwaitGuestStart waits until a contract's first guest has its data and its Secret. It does not wait for checks.
+func (c *Client) AwaitGuestStart(ctx context.Context, g DeclaredGuest, o *DataOptions) (*Deployment, error) {
+	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
+		if p.running() {
+			return Progress{ready: true}, nil
+		}
+		return replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p.Deployment, nil
+}
+
+// AwaitContractReady waits until one guest of a deployment is ready, whatever the state of the others.
+func (c *Client) AwaitContractReady(ctx context.Context, g DeclaredGuest, o *DataOptions) (*Deployment, error) {
+	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
+		progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
+		if err != nil || !progress.ready {
+			return progress, err
+		}
+		if find.First(p.Deployment.Status.Contracts, func(s v1alpha1.ContractStatus) bool { return s.Name == g.Contract }).Phase != v1alpha1.ContractPhaseDeployed {
+			return Progress{Step: "Applying the user data"}, nil
+		}
+		return startOf(p.current)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p.Deployment, nil
+}
+
+// stageTimeout is how long a request waits for the controller to stage a contract.
+const stageTimeout = 30 * time.Second

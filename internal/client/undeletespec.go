@@ -79,14 +79,3 @@ func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpe
 		return err
 	})
 }
-
-// restoreEntries replaces the selected entries of a list with those of its earlier version.
-func restoreEntries[T any](is, was []T, selected func(T) bool) []T {
-	is = slices.DeleteFunc(is, selected)
-	for _, entry := range was {
-		if selected(entry) {
-			is = append(is, entry)
-		}
-	}
-	return is
-}

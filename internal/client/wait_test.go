@@ -2,18 +2,15 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -39,27 +36,5 @@ func TestWaitEndsWithTheMissingPermission(t *testing.T) {
 		err = c.AwaitGuest(ctx, view.AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}), "front")
 		require.ErrorContains(t, err, "cannot "+verb+" infras")
 		require.NoError(t, ctx.Err())
-	}
-}
-
-func TestTheWaitForServicesIgnoresTheResultBeforeARestart(t *testing.T) {
-	t.Parallel()
-	for result, want := range map[metav1.ConditionStatus]string{metav1.ConditionTrue: "^$", metav1.ConditionFalse: "do not work yet: after$"} {
-		var reads atomic.Int32
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			cc := &v1alpha1.ComputeContract{Spec: v1alpha1.ComputeContractSpec{Checks: []v1alpha1.Check{{}}, RestartToken: "again"}}
-			health := metav1.Condition{Type: v1alpha1.ConditionHealthy, Status: metav1.ConditionTrue}
-			if reads.Add(1) > 1 {
-				cc.Status.ChecksDigest, health.Status, health.Message = compute.ChecksDigest(&cc.Spec), result, "after"
-			}
-			cc.Status.Conditions = []metav1.Condition{health}
-			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(cc)
-		}))
-		t.Cleanup(server.Close)
-		c, err := New(&rest.Config{Host: server.URL})
-		require.NoError(t, err)
-		require.Regexp(t, want, c.AwaitServices(t.Context(), "web"))
-		require.EqualValues(t, 2, reads.Load())
 	}
 }
