@@ -118,10 +118,13 @@ func TestWaitsNameThePDS(t *testing.T) {
 			return w.client.AwaitPower(ctx, "current", w.current.Spec.Power(), show)
 		},
 		"replacement": func(ctx context.Context, show func(string)) error {
-			o := &DataOptions{Contracts: w.client, Wait: true, Report: func(p Progress) { show(p.Obstacle) }}
-			return w.client.awaitReplacement(ctx, w.guestPair, &DataResult{Deployment: w.Deployment}, o, func(p *guestPair) (Progress, error) {
-				return replacementOf(p, func(*v1alpha1.ComputeContract) bool { return false })
-			})
+			w.down.Store(false) // The change is saved, but the requester has not reached the PDS yet.
+			w.options.Wait = true
+			w.options.Report = func(p Progress) { show(p.Obstacle) }
+			edited := w.spec.DeepCopy()
+			edited.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
+			_, err := w.client.Reshape(ctx, w.DeclaredGuest, edited, w.options)
+			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -6,7 +6,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // No status lists a backup. The error must distinguish an absent Infra from an Infra without backups.
@@ -15,7 +19,7 @@ func TestUnknownLatest(t *testing.T) {
 	require.ErrorContains(t, r.unknownLatest("latest"), "names no guest")
 	r.Repository = "shop/db"
 	require.ErrorContains(t, r.unknownLatest("shop@latest"), "infra shop does not exist")
-	r.Source = movingPair().DeclaredGuest
+	r.Source = shopDatabase()
 	require.ErrorContains(t, r.unknownLatest("shop@latest"), "take one with kubectl infra backup shop db")
 }
 
@@ -26,7 +30,14 @@ func TestAnOutageDoesNotHideAnUnsavedRecoveryKey(t *testing.T) {
 	defer server.Close()
 	c, err := New(&rest.Config{Host: server.URL})
 	require.NoError(t, err)
-	warnings := c.RecoveryWarnings(t.Context(), movingPair().DeclaredGuest, c)
+	warnings := c.RecoveryWarnings(t.Context(), shopDatabase(), c)
 	require.Len(t, warnings, 1)
 	require.Contains(t, warnings[0], "cannot tell whether you have saved the recovery key")
+}
+
+// shopDatabase returns a contract that declares /srv as data.
+func shopDatabase() DeclaredGuest {
+	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
+	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "db", Data: &v1alpha1.ContractData{Paths: []string{"/srv"}}}}
+	return DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: "db"}
 }

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -137,4 +139,22 @@ func TestMoveThatWaitsForThePDSIsNotUnderWay(t *testing.T) {
 	require.False(t, p.moveUnderWay())
 	p.next.Status.Conditions = nil
 	require.True(t, p.moveUnderWay())
+}
+
+// The rate limiter refuses every request of a poll. The poll must end with its timeout.
+func TestThrottledPollTimesOut(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"kind":"Infra","apiVersion":"socialweb.computer/v1alpha1","metadata":{"name":"web","uid":"1"}}`)
+	}))
+	t.Cleanup(server.Close)
+	c, err := New(&rest.Config{Host: server.URL, QPS: 0.0001, Burst: 1})
+	require.NoError(t, err)
+	d, err := c.Deployment(t.Context(), Target{Kind: Infras, Name: "web"})
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	_, err = c.follow(ctx, DeclaredGuest{Deployment: d}, &DataOptions{Contracts: c}, nil)
+	require.ErrorContains(t, err, "timed out")
 }

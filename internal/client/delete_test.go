@@ -1,10 +1,14 @@
 package client
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -13,5 +17,25 @@ import (
 func TestDeleteAcceptsADeploymentThatVanishes(t *testing.T) {
 	t.Parallel()
 	d := view.AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}})
-	require.NoError(t, vanishingServer(t, 2).Delete(t.Context(), &Deletion{Deployment: d}, false))
+	require.NoError(t, vanishingServer(t).Delete(t.Context(), &Deletion{Deployment: d}, false))
+}
+
+// vanishingServer returns a client whose server has the Infra "web", but answers each DELETE with
+// NotFound.
+func vanishingServer(t *testing.T) *Client {
+	t.Helper()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if r.Method == http.MethodDelete {
+			w.WriteHeader(http.StatusNotFound)
+			_, _ = io.WriteString(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"NotFound","code":404,`+
+				`"message":"infras.socialweb.computer \"web\" not found","details":{"name":"web","group":"socialweb.computer","kind":"infras"}}`)
+			return
+		}
+		_, _ = io.WriteString(w, `{"kind":"Infra","apiVersion":"socialweb.computer/v1alpha1","metadata":{"name":"web","uid":"1"}}`)
+	}))
+	t.Cleanup(server.Close)
+	c, err := New(&rest.Config{Host: server.URL})
+	require.NoError(t, err)
+	return c
 }

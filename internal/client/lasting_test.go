@@ -4,11 +4,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // The source of a clone declares /srv. Only a list with commas and paths that omit /srv must cause a warning.
 func TestDataWarnings(t *testing.T) {
-	o := &LastingOptions{From: &BackupRef{Source: movingPair().DeclaredGuest}}
+	infra := &v1alpha1.Infra{}
+	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "db", Data: &v1alpha1.ContractData{Paths: []string{"/srv"}}}}
+	o := &LastingOptions{From: &BackupRef{Source: DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: "db"}}}
 	require.Empty(t, o.DataWarnings())
 	o.DataPaths = []string{"/srv/", "/opt/a,b"}
 	require.Empty(t, o.DataWarnings())
