@@ -1,4 +1,4 @@
-# Run `make help` to list the targets. CONTRIBUTING.md explains which tests to run.
+# Run `make help` to list the targets. CONTRIBUTING.md explains which tests to run, and test/README.md what they prove.
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -58,11 +58,12 @@ VITE := test/webapps/node_modules/.package-lock.json
 
 ##@ Develop
 
+# The help begins with these targets.
+DAILY_TARGETS := run build test lint generate gate
+
 .PHONY: help
 help: ## List the targets
-	@awk 'BEGIN {FS = ":.*## "} \
-	  /^##@/ {printf "\n%s\n", substr($$0, 5)} \
-	  /^[a-z0-9-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -v daily='$(DAILY_TARGETS)' -f hack/help.awk $(MAKEFILE_LIST)
 
 .PHONY: env
 env: ## Print the variables that let go share the build cache with make: eval "$(make -s env)"
@@ -211,7 +212,10 @@ REPEATED_PKGS := ./test/api ./test/kcp ./test/kubectl ./internal/atproto
 SAMPLE_PKGS := ./test/kubectl ./internal/storage/repostore ./test/simulation ./cmd/infra-apiserver
 SAMPLE_TESTS := TestReadmeTranscripts|TestStorageSuiteRaw|TestStorageSuiteCached|TestChain|TestChainWithData|TestReleasedFlags
 
-# The gate and the slow suites accept no cached result, and fail if the machine cannot run a test.
+# With STRICT=1, a test fails if the machine cannot run it, and no result is cached. Only the quick tiers leave that to the caller.
+REQUESTED_STRICT := $(STRICT)
+export STRICT := 1
+test test-units test-rest test-quick-packages test-samples reference-pds-if-possible: STRICT := $(REQUESTED_STRICT)
 TEST_FLAGS = $(if $(filter 1,$(STRICT)),-count=1) $(PACKAGE_FLAGS)
 
 # The tests start every service that they need, on loopback.
@@ -255,7 +259,7 @@ GATE := gate-tools test test-units +verify e2e-guests test-console test-postgres
 
 .PHONY: gate
 gate: needs-gate user-namespaces ## Run what every change must pass: test, test-units, verify, e2e-guests, test-console, test-postgres and test-rest
-	@STRICT=1 hack/run-targets.sh $(GATE)
+	@hack/run-targets.sh $(GATE)
 
 # Builds the files that the gate's concurrent targets share. npm waits for the disk while Go compiles.
 .PHONY: gate-tools
@@ -270,7 +274,7 @@ SERVER_SUITES = test-integration verify-monitoring e2e-control-planes e2e-oldest
 CONTROLLER_SUITES := simulation e2e-backups
 WEB_SUITES := e2e-console e2e-webapps
 MACHINE_SUITES := test-windows e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
-RUN_SUITES := STRICT=1 hack/run-targets.sh --resume
+RUN_SUITES := hack/run-targets.sh --resume
 
 .PHONY: test-code
 test-code: ## Run the slow suites cross, race and fuzz
@@ -324,7 +328,7 @@ reference-pds-if-possible:
 
 .PHONY: test-integration
 test-integration: needs-test user-namespaces ## Run the API tests on the reference PDS, with known bugs of other servers, rate limits and the PDS client's contract
-	@$(MAKE) --no-print-directory test STRICT=1 PKGS="$(REPEATED_PKGS) $(INTEGRATION_PKGS)"
+	@$(MAKE) --no-print-directory test PKGS="$(REPEATED_PKGS) $(INTEGRATION_PKGS)"
 
 # These tests run on both stores: the upstream storage suite, the crash matrix, and the failures
 # that guests must survive.

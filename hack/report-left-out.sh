@@ -8,11 +8,6 @@
 # other packages, and runs that test as soon as the machine allows it.
 set -euo pipefail
 
-if [ "${STRICT:-}" = 1 ]; then
-  unset TEST_LEFT_OUT
-  exec "$@"
-fi
-
 report=$(mktemp)
 trap 'sort -u "$report"; rm -f "$report"' EXIT
 TEST_LEFT_OUT=$report "$@"

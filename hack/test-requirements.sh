@@ -9,7 +9,7 @@ list=$(go list -f '{{range .TestGoFiles}}{{println (print $.Dir "/" .)}}{{end}}{
 [ -n "$list" ] || exit 0
 mapfile -t files <<<"$list"
 
-if grep -qE '\.Kubectl\(|testkubectl\.New|"bin", "kubectl"' "${files[@]}"; then
+if grep -qE '\.Kubectl\(|testkubectl\.(New|Program)' "${files[@]}"; then
   echo bin/kubectl
 fi
 if grep -qE '(Start|Open)Reference' "${files[@]}"; then

@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -11,19 +10,14 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 )
 
 // kubectl runs the kubectl binary that the Makefile builds in bin/.
 func (s *server) kubectl(t *testing.T, args ...string) string {
 	t.Helper()
-	bin, err := filepath.Abs(filepath.Join("..", "..", "bin", "kubectl"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(bin); err != nil {
-		t.Fatalf("%v: make bin/kubectl builds it", err)
-	}
-	cmd := exec.CommandContext(t.Context(), bin, append([]string{"--kubeconfig", s.kubeconfig(t), "--cache-dir", filepath.Join(s.creds, "cache")}, args...)...)
+	cmd := exec.CommandContext(t.Context(), testkubectl.Program(t), append([]string{"--kubeconfig", s.kubeconfig(t), "--cache-dir", filepath.Join(s.creds, "cache")}, args...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

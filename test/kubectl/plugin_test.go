@@ -33,10 +33,6 @@ func plugin() (code int, called bool) {
 // withPlugin returns a kubectl that has the plugin and its completion helper on the PATH.
 func withPlugin(t *testing.T, k *testkubectl.Kubectl) *testkubectl.Kubectl {
 	t.Helper()
-	root, err := testkubectl.ModuleRoot()
-	if err != nil {
-		t.Fatal(err)
-	}
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +43,7 @@ func withPlugin(t *testing.T, k *testkubectl.Kubectl) *testkubectl.Kubectl {
 			t.Fatal(err)
 		}
 	}
-	if err := os.Symlink(filepath.Join(root, "bin", "kubectl"), filepath.Join(dir, "kubectl")); err != nil {
+	if err := os.Symlink(testkubectl.Program(t), filepath.Join(dir, "kubectl")); err != nil {
 		t.Fatal(err)
 	}
 	write("kubectl-infra", "#!/bin/sh\n"+asPlugin+"=1 exec '"+self+"' \"$@\"\n")

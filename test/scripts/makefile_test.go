@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -104,4 +106,33 @@ func TestMissingProgramsAreNamedBeforeAnyBuild(t *testing.T) {
 		require.Contains(t, string(out), want)
 		require.NotContains(t, string(out), "go build")
 	}
+}
+
+// The test replaces go with a command that prints the environment of each run of the tests.
+func TestOnlyTheQuickTiersMaySkipATest(t *testing.T) {
+	t.Parallel()
+	strictness := func(args ...string) []string {
+		out := runMake(t, append(args, "--silent", "--old-file=bin/kubectl", `GO=sh -c 'if [ "$$0" = test ]; then echo "<$$STRICT>"; fi'`, "packages_except=.")...)
+		return slices.Compact(regexp.MustCompile(`<.?>`).FindAllString(out, -1))
+	}
+	for _, target := range []string{"test", "test-units"} {
+		require.Equal(t, []string{"<>"}, strictness(target), target)
+		require.Equal(t, []string{"<1>"}, strictness(target, "STRICT=1"), target)
+	}
+	require.Equal(t, []string{"<>"}, strictness("test-rest", "REST_PKGS=./test/docs"))
+	require.Equal(t, []string{"<1>"}, strictness("simulation"))
+	gate := []string{"gate", "--old-file=needs-gate", "--old-file=user-namespaces", "GATE=test test-units test-rest", "REST_PKGS=./test/docs"}
+	require.Equal(t, []string{"<1>"}, strictness(gate...))
+}
+
+func TestHelpBeginsWithDailyWork(t *testing.T) {
+	t.Parallel()
+	require.FileExists(t, "../../hack/help.awk")
+	first, rest, _ := strings.Cut(runMake(t, "help"), "\n\n")
+	require.Regexp(t, `^Daily work\n  run +Start`, first)
+	for target := range strings.FieldsSeq(variable(t, "DAILY_TARGETS")) {
+		require.Contains(t, first, "\n  "+target+" ")
+		require.NotContains(t, rest, "\n  "+target+" ")
+	}
+	require.Contains(t, rest, "\n  e2e-guests ")
 }

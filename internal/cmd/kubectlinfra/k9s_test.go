@@ -50,7 +50,7 @@ func newK9s(t *testing.T, kubeconfig string) *k9s {
 	require.NoError(t, yaml.UnmarshalStrict(text, &file))
 
 	w := newWorkstation(t)
-	require.NoError(t, os.Symlink(filepath.Join(root, "bin", "kubectl"), filepath.Join(w.home, "bin", "kubectl")))
+	require.NoError(t, os.Symlink(testkubectl.Program(t), filepath.Join(w.home, "bin", "kubectl")))
 	require.NoError(t, os.MkdirAll(filepath.Dir(w.config), 0o700))
 	require.NoError(t, os.WriteFile(w.config, nil, 0o600))
 	config, err := clientcmd.LoadFromFile(kubeconfig)

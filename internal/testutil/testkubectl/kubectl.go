@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 )
 
 // commandTimeout stops a command that hangs.
@@ -36,15 +37,21 @@ type Result struct {
 // New returns a Kubectl that uses a kubeconfig. Each test gets its own cache directory.
 func New(t testing.TB, kubeconfig string) *Kubectl {
 	t.Helper()
+	return &Kubectl{binary: Program(t), kubeconfig: kubeconfig, home: t.TempDir()}
+}
+
+// Program returns the path of kubectl. It ends the test if that program has not been built.
+func Program(t testing.TB) string {
+	t.Helper()
 	root, err := ModuleRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
 	binary := filepath.Join(root, "bin", "kubectl")
 	if _, err := os.Stat(binary); err != nil {
-		t.Fatalf("%v: make bin/kubectl", err)
+		testneed.Missing(t, "bin/kubectl", "Run make bin/kubectl.")
 	}
-	return &Kubectl{binary: binary, kubeconfig: kubeconfig, home: t.TempDir()}
+	return binary
 }
 
 // With returns a copy of k with additional environment variables (NAME=value).

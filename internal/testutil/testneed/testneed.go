@@ -1,7 +1,8 @@
 // Package testneed declares what a test requires beyond the prerequisites of `make run`.
 //
-// If the machine lacks a requirement, the test fails. Only `make test`, `make test-units` and `make test-rest` allow a skip:
-// they name a file in TEST_LEFT_OUT, to which this package adds the reason, and print the file at the end.
+// If the machine lacks a requirement, the test is skipped with the remedy. With STRICT=1 in the environment, it fails instead.
+// Every target of the Makefile sets that variable, except test, test-units and test-rest. These name a file
+// in TEST_LEFT_OUT, to which this package adds the reason for each skip, and print the file at the end.
 package testneed
 
 import (
@@ -21,19 +22,27 @@ const reportVariable = "TEST_LEFT_OUT"
 // Missing ends a test whose requirement is missing. Tests with the same arguments form one group in the report.
 func Missing(t testing.TB, requirement, remedy string) {
 	t.Helper()
-	report := os.Getenv(reportVariable)
-	if report == "" {
+	if os.Getenv("STRICT") == "1" {
 		t.Fatalf("This test requires %s. %s", requirement, remedy)
 	}
-	file, err := os.OpenFile(report, os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = fmt.Fprintf(file, "Left out: the tests that require %s. %s\n", requirement, remedy)
-	if err := errors.Join(err, file.Close()); err != nil {
+	if err := report(requirement, remedy); err != nil {
 		t.Fatal(err)
 	}
 	t.Skipf("This test requires %s. %s", requirement, remedy)
+}
+
+// report adds a line to the report, if the environment names one.
+func report(requirement, remedy string) error {
+	path := os.Getenv(reportVariable)
+	if path == "" {
+		return nil
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(file, "Left out: the tests that require %s. %s\n", requirement, remedy)
+	return errors.Join(err, file.Close())
 }
 
 // Programs ends the test unless all programs are on the PATH.
