@@ -1,4 +1,4 @@
-// Package recoveryapi serves the subresources that are defined in package recovery. It also
+// Package recoveryapi has the API server's HTTP handlers for the rules of package recovery, which defines these subresources. It also
 // provides the storage layer with the checks that protect guests when a store or repository is
 // rolled back.
 package recoveryapi
