@@ -64,6 +64,6 @@ func (c *Client) checkAccount(ctx context.Context, guest *v1alpha1.ComputeContra
 }
 
 // moveUnderWay reports whether a contract has a replacement, other than one that cannot get a guest until an outage has ended.
-func (p *guestPair) moveUnderWay() bool {
-	return p.next != nil && (view.GuestExists(p.next) || recordsObstacle(p.next) == "")
+func (p *GuestPair) moveUnderWay() bool {
+	return p.Next != nil && (view.GuestExists(p.Next) || recordsObstacle(p.Next) == "")
 }

@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"context"
@@ -15,27 +15,28 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // outageWorld is an API server with one running guest. It counts changes, but does not store them.
 type outageWorld struct {
-	*guestPair
-	client  *Client
-	options *DataOptions
+	*client.GuestPair
+	client  *client.Client
+	options *client.DataOptions
 	// down is the state of the PDS, and reported is what the AtprotoRepo says about it.
 	down, reported atomic.Bool
 	changes        atomic.Int32
 }
 
 func newOutageWorld(t *testing.T) *outageWorld {
-	w := &outageWorld{guestPair: movingPair()}
-	w.spec.Replace = v1alpha1.ReplaceOnChange
-	w.current.UID = "current"
-	w.current.Status.Attempt = &v1alpha1.ContractAttempt{Repo: "main"}
+	w := &outageWorld{GuestPair: client.MovingPair()}
+	w.Spec.Replace = v1alpha1.ReplaceOnChange
+	w.Current.UID = "current"
+	w.Current.Status.Attempt = &v1alpha1.ContractAttempt{Repo: "main"}
 	w.Deployment.Status.Requests = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "current", UID: "current"}}
 	w.Deployment.Spec.Backups = []v1alpha1.ContractBackup{{Contract: "db"}}
-	w.current.Status.HeldAt.Time = time.Now()
+	w.Current.Status.HeldAt.Time = time.Now()
 	w.down.Store(true)
 	w.reported.Store(true)
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
@@ -44,10 +45,10 @@ func newOutageWorld(t *testing.T) *outageWorld {
 		}
 		repo := &v1alpha1.AtprotoRepo{}
 		if w.reported.Load() {
-			repo.Status.Conditions = failing(v1alpha1.ConditionReachable, "Unavailable")
+			repo.Status.Conditions = client.Failing(v1alpha1.ConditionReachable, "Unavailable")
 		}
-		objects := map[string]any{"shop": manifestOf(w.Deployment), "current": w.current, "next": w.next, "main": repo}
-		objects["computecontracts"] = &v1alpha1.ComputeContractList{Items: []v1alpha1.ComputeContract{*w.current, *w.next}}
+		objects := map[string]any{"shop": client.ManifestOf(w.Deployment), "current": w.Current, "next": w.Next, "main": repo}
+		objects["computecontracts"] = &v1alpha1.ComputeContractList{Items: []v1alpha1.ComputeContract{*w.Current, *w.Next}}
 		if !w.down.Load() {
 			objects["infras"] = &v1alpha1.InfraList{}
 		}
@@ -61,29 +62,29 @@ func newOutageWorld(t *testing.T) *outageWorld {
 	}))
 	t.Cleanup(server.Close)
 	var err error
-	w.client, err = New(&rest.Config{Host: server.URL, QPS: -1})
+	w.client, err = client.New(&rest.Config{Host: server.URL, QPS: -1})
 	require.NoError(t, err)
-	w.options = &DataOptions{Contracts: w.client, Confirm: func(context.Context, string) error { return nil }, Warn: func(string) {}}
+	w.options = &client.DataOptions{Contracts: w.client, Confirm: func(context.Context, string) error { return nil }, Warn: func(string) {}}
 	return w
 }
 
-func (w *outageWorld) change(ctx context.Context, edit ContractEdit) (any, error) {
-	return w.client.ChangeContracts(ctx, w.Deployment.Target, &ContractChange{
-		Edit: edit, All: true, Confirm: func(context.Context, *Deployment, []string) error { return nil },
+func (w *outageWorld) change(ctx context.Context, edit client.ContractEdit) (any, error) {
+	return w.client.ChangeContracts(ctx, w.Deployment.Target, &client.ContractChange{
+		Edit: edit, All: true, Confirm: func(context.Context, *client.Deployment, []string) error { return nil },
 	})
 }
 
 func TestKnownOutageOfThePDSRefusesChanges(t *testing.T) {
 	ctx := t.Context()
-	larger := Size{ComputeResources: v1alpha1.ComputeResources{Memory: new(resource.MustParse("2Gi"))}}
+	larger := client.Size{ComputeResources: v1alpha1.ComputeResources{Memory: new(resource.MustParse("2Gi"))}}
 	for name, run := range map[string]func(*outageWorld) (any, error){
 		"restore": func(w *outageWorld) (any, error) { return w.client.Restore(ctx, w.DeclaredGuest, "none", w.options) },
 		"resize":  func(w *outageWorld) (any, error) { return w.client.Resize(ctx, w.DeclaredGuest, larger, w.options) },
 		"move":    func(w *outageWorld) (any, error) { return w.client.Move(ctx, w.DeclaredGuest, "did:plc:b", w.options) },
-		"restart": func(w *outageWorld) (any, error) { return w.change(ctx, Restart) },
-		"stop":    func(w *outageWorld) (any, error) { return w.change(ctx, Stop) },
+		"restart": func(w *outageWorld) (any, error) { return w.change(ctx, client.Restart) },
+		"stop":    func(w *outageWorld) (any, error) { return w.change(ctx, client.Stop) },
 		"deploy": func(w *outageWorld) (any, error) {
-			edited := w.spec.DeepCopy()
+			edited := w.Spec.DeepCopy()
 			edited.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
 			return w.client.Reshape(ctx, w.DeclaredGuest, edited, w.options)
 		},
@@ -103,25 +104,25 @@ func TestKnownOutageOfThePDSRefusesChanges(t *testing.T) {
 
 func TestPendingStopCanBeWithdrawnWithoutThePDS(t *testing.T) {
 	w := newOutageWorld(t)
-	w.spec.PowerState = v1alpha1.PowerStopped
-	_, err := w.change(t.Context(), Start)
+	w.Spec.PowerState = v1alpha1.PowerStopped
+	_, err := w.change(t.Context(), client.Start)
 	require.NoError(t, err)
 }
 
 func TestWaitsNameThePDS(t *testing.T) {
 	w := newOutageWorld(t)
-	w.current.Spec.RestartToken = "again"
-	w.current.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
-	w.current.Status.Conditions[0].Message = "cannot reach the PDS"
+	w.Current.Spec.RestartToken = "again"
+	w.Current.Status.Conditions = client.Failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
+	w.Current.Status.Conditions[0].Message = "cannot reach the PDS"
 	for name, await := range map[string]func(context.Context, func(string)) error{
 		"power": func(ctx context.Context, show func(string)) error {
-			return w.client.AwaitPower(ctx, "current", w.current.Spec.Power(), show)
+			return w.client.AwaitPower(ctx, "current", w.Current.Spec.Power(), show)
 		},
 		"replacement": func(ctx context.Context, show func(string)) error {
 			w.down.Store(false) // The change is saved, but the requester has not reached the PDS yet.
 			w.options.Wait = true
-			w.options.Report = func(p Progress) { show(p.Obstacle) }
-			edited := w.spec.DeepCopy()
+			w.options.Report = func(p client.Progress) { show(p.Obstacle) }
+			edited := w.Spec.DeepCopy()
 			edited.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
 			_, err := w.client.Reshape(ctx, w.DeclaredGuest, edited, w.options)
 			return err
@@ -143,18 +144,18 @@ func TestWaitsNameThePDS(t *testing.T) {
 func TestOutageThatOnlyAnotherGuestHasNoticedIsKnown(t *testing.T) {
 	w := newOutageWorld(t)
 	w.reported.Store(false)
-	w.next.Status.Attempt = w.current.Status.Attempt
-	w.next.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
-	_, err := w.change(t.Context(), Restart)
+	w.Next.Status.Attempt = w.Current.Status.Attempt
+	w.Next.Status.Conditions = client.Failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
+	_, err := w.change(t.Context(), client.Restart)
 	require.ErrorContains(t, err, "nothing was changed")
 }
 
 func TestMoveThatWaitsForThePDSBlocksNoUpdate(t *testing.T) {
 	w := newOutageWorld(t)
 	w.Deployment.Status.Replacements = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "next", UID: "next"}}
-	w.next.Status.Receipt = nil
-	w.next.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
+	w.Next.Status.Receipt = nil
+	w.Next.Status.Conditions = client.Failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
 	guest, err := w.client.CheckUpdate(t.Context(), w.DeclaredGuest)
 	require.NoError(t, err)
-	require.Equal(t, w.current.UID, guest.UID)
+	require.Equal(t, w.Current.UID, guest.UID)
 }

@@ -20,14 +20,14 @@ func (c *Client) Addressed(ctx context.Context, ref GuestRef, forLog bool) (Gues
 		return ref, ""
 	}
 	p, err := c.pair(ctx, g)
-	if err != nil || p.next == nil || p.current == nil { // The command itself reports what cannot be read.
+	if err != nil || p.Next == nil || p.Current == nil { // The command itself reports what cannot be read.
 		return ref, ""
 	}
-	hasTakenOver := compute.Role(p.current) == v1alpha1.DataFenced && compute.Role(p.next) != v1alpha1.DataStandby && compute.HasGuest(p.next)
-	hasFailed := compute.Condition(p.next, v1alpha1.ConditionConfigured, metav1.ConditionFalse) != nil
+	hasTakenOver := compute.Role(p.Current) == v1alpha1.DataFenced && compute.Role(p.Next) != v1alpha1.DataStandby && compute.HasGuest(p.Next)
+	hasFailed := compute.Condition(p.Next, v1alpha1.ConditionConfigured, metav1.ConditionFalse) != nil
 	const text = "This is the %s guest of %s. The %s one is computecontract/%s."
 	if hasTakenOver || forLog && hasFailed {
-		return DirectGuest{p.next}, fmt.Sprintf(text, "new", g, "old", p.current.Name)
+		return DirectGuest{p.Next}, fmt.Sprintf(text, "new", g, "old", p.Current.Name)
 	}
-	return ref, fmt.Sprintf(text, "old", g, "new", p.next.Name)
+	return ref, fmt.Sprintf(text, "old", g, "new", p.Next.Name)
 }

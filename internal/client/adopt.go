@@ -80,13 +80,13 @@ func (c *Client) Adopt(ctx context.Context, contracts *Client, t Target, contrac
 // withdrawForOrphan stages a contract whose request only waits because its backups name an orphan.
 func (c *Client) withdrawForOrphan(ctx context.Context, contracts *Client, g DeclaredGuest) (bool, error) {
 	p, err := contracts.pair(ctx, g)
-	if err != nil || p.current == nil {
+	if err != nil || p.Current == nil {
 		return false, err
 	}
-	if p.current.Status.Attempt != nil || compute.Reason(p.current, v1alpha1.ConditionRestored) != v1alpha1.ReasonUnknownGuest {
+	if p.Current.Status.Attempt != nil || compute.Reason(p.Current, v1alpha1.ConditionRestored) != v1alpha1.ReasonUnknownGuest {
 		return false, nil
 	}
-	staged := p.spec.DeepCopy()
+	staged := p.Spec.DeepCopy()
 	staged.State = v1alpha1.ContractStaged
 	if _, err := c.editContract(ctx, g, staged, &DataOptions{}); err != nil {
 		return false, err

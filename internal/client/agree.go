@@ -48,8 +48,8 @@ func (c *Client) Agreement(ctx context.Context, g DeclaredGuest) (*Agreement, er
 		return a, nil
 	}
 	p, err := c.pair(ctx, g)
-	if err == nil && p.current != nil {
-		a.ApprovedData = p.current.Spec.Data
+	if err == nil && p.Current != nil {
+		a.ApprovedData = p.Current.Spec.Data
 	}
 	return a, err
 }

@@ -43,7 +43,7 @@ func (c *Client) Backups(ctx context.Context, g DeclaredGuest) (*BackupList, err
 	list.Problem = g.remembered().FinalBackupFailure
 	if !p.running() {
 		list.Problem = cmp.Or(list.Problem, "the contract has no guest, so the list shows only the backups that the deployment's status remembers")
-	} else if c := dataProblem(p.current.Status.Conditions); c != nil {
+	} else if c := dataProblem(p.Current.Status.Conditions); c != nil {
 		list.Problem = c.Message
 	}
 	return list, nil
@@ -67,7 +67,7 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 	if err := p.checkBackup(); err != nil {
 		return nil, err
 	}
-	key, token, uid := v1alpha1.AnnotationBackup, rand.Text(), p.current.UID
+	key, token, uid := v1alpha1.AnnotationBackup, rand.Text(), p.Current.UID
 	if claim {
 		key = v1alpha1.AnnotationClaimBackups
 		if err := o.confirm(ctx, "This makes the present data of %s its newest backup, which the next guest receives. "+
@@ -78,21 +78,21 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 	if err := o.allowDrop(ctx, p, token); err != nil {
 		return nil, err
 	}
-	if err := o.instruct(ctx, p.current, key, token); err != nil || !o.Wait || o.isDryRun() {
+	if err := o.instruct(ctx, p.Current, key, token); err != nil || !o.Wait || o.isDryRun() {
 		return nil, err
 	}
-	p, err = c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
-		if p.current == nil || p.current.UID != uid {
+	p, err = c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
+		if p.Current == nil || p.Current.UID != uid {
 			return Progress{}, errors.New("the guest has ended")
 		}
 		// A later request replaces this one, and its backup is at least as recent.
-		if r := compute.Data(p.current).LastRequest; r != nil && (r.Token == token || r.Token == p.current.Annotations[key]) {
+		if r := compute.Data(p.Current).LastRequest; r != nil && (r.Token == token || r.Token == p.Current.Annotations[key]) {
 			if r.Error != "" {
 				return Progress{}, errors.New(printable.Line(r.Error))
 			}
 			return Progress{ready: true}, nil
 		}
-		if transfer, ok := transferOf(p.current); ok {
+		if transfer, ok := transferOf(p.Current); ok {
 			return transfer, nil
 		}
 		return Progress{Step: "Waiting for the backup to start"}, p.checkBackup()
@@ -100,13 +100,13 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 	if err != nil {
 		return nil, fmt.Errorf("the backup of %s is not complete: %w", g, err)
 	}
-	data := compute.Data(p.current)
-	if full := compute.LastFullBackup(data.Backups, p.current.Spec.Data, time.Now()); full != nil {
+	data := compute.Data(p.Current)
+	if full := compute.LastFullBackup(data.Backups, p.Current.Spec.Data, time.Now()); full != nil {
 		o.Warn(fmt.Sprintf("%s; to get the data back, run: kubectl infra restore %s --from %s", full, g.args(), view.ShortID(full.ID)))
 	}
 	backup := find.First(data.Backups, func(b v1alpha1.Backup) bool { return b.ID == data.LastRequest.BackupID })
 	backup.ID = data.LastRequest.BackupID
-	if c := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil {
+	if c := compute.DataFailure(p.Current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil {
 		o.Warn(printable.Line(c.Message))
 	} else if backup.Inconsistent {
 		o.Warn("the backup is inconsistent, because files changed while it was taken and data.maxPauseSeconds is 0")
@@ -115,11 +115,11 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 }
 
 // allowDrop lets the request with the given token delete damaged backups, if the options say so.
-func (o *DataOptions) allowDrop(ctx context.Context, p *guestPair, token string) error {
+func (o *DataOptions) allowDrop(ctx context.Context, p *GuestPair, token string) error {
 	if !o.DropDamaged {
 		return nil
 	}
-	damage := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp)
+	damage := compute.DataFailure(p.Current.Status.Conditions, v1alpha1.ConditionBackedUp)
 	if damage == nil || damage.Reason != v1alpha1.ReasonRepositoryDamaged {
 		return fmt.Errorf("%s does not report damaged backups, so nothing was deleted: repeat the command without --drop-damaged", p)
 	}
@@ -128,11 +128,11 @@ func (o *DataOptions) allowDrop(ctx context.Context, p *guestPair, token string)
 		"Do not continue while you are copying or restoring the storage, because a file that has not arrived yet counts as lost.", p); err != nil {
 		return err
 	}
-	return o.instruct(ctx, p.current, annotation.DropDamagedBackups, token)
+	return o.instruct(ctx, p.Current, annotation.DropDamagedBackups, token)
 }
 
 // checkBackup returns an error if the contract's guest cannot take a manual backup now.
-func (p *guestPair) checkBackup() error {
+func (p *GuestPair) checkBackup() error {
 	if err := p.requireData(); err != nil {
 		return err
 	}
@@ -145,10 +145,10 @@ func (p *guestPair) checkBackup() error {
 			return err
 		}
 		return fmt.Errorf("%s has no running guest: see kubectl infra tree %s", p, p.Deployment.Arg())
-	case p.current.Spec.DataRole == v1alpha1.DataFenced:
+	case p.Current.Spec.DataRole == v1alpha1.DataFenced:
 		return fmt.Errorf("%s is moving to a new guest: wait for the move, or run kubectl infra move %s --abort", p, p.args())
-	case p.current.Spec.Data == nil && meta.IsStatusConditionFalse(p.Deployment.Status.Conditions, v1alpha1.ConditionSecretsAgreed):
+	case p.Current.Spec.Data == nil && meta.IsStatusConditionFalse(p.Deployment.Status.Conditions, v1alpha1.ConditionSecretsAgreed):
 		return errors.New(p.Deployment.ConditionMessage(v1alpha1.ConditionSecretsAgreed))
 	}
-	return p.unavailable(p.current)
+	return p.unavailable(p.Current)
 }

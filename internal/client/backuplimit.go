@@ -38,9 +38,9 @@ func (c *Client) setBackupLimit(ctx context.Context, g DeclaredGuest, limit *res
 	if err != nil {
 		return nil, err
 	}
-	return result, c.awaitResult(ctx, g.Contract, result, o, func(p *guestPair) (Progress, error) {
+	return result, c.awaitResult(ctx, g.Contract, result, o, func(p *GuestPair) (Progress, error) {
 		switch d := p.Deployment; {
-		case !p.running() || p.current.Spec.Data.SizeLimit() == edited.Data.SizeLimit():
+		case !p.running() || p.Current.Spec.Data.SizeLimit() == edited.Data.SizeLimit():
 			return Progress{ready: true}, nil
 		case d.Status.ObservedGeneration < d.Meta.Generation:
 			return Progress{Step: "Waiting for the controller"}, nil

@@ -15,21 +15,21 @@ import (
 
 // A contract has data, but no entry in spec.backups. The error must name the entry if the contract is requested.
 func TestHintForAMissingBackupsEntry(t *testing.T) {
-	p := movingPair()
+	p := MovingPair()
 	_, err := computeContract(p.Deployment, "db")
 	require.ErrorContains(t, err, "has no entry in spec.backups")
-	p.spec.State = v1alpha1.ContractStaged
+	p.Spec.State = v1alpha1.ContractStaged
 	_, err = computeContract(p.Deployment, "db")
 	require.ErrorContains(t, err, "is not requested")
 }
 
 // The guest is stopped. The error must give the remedy once, with the guest's name.
 func TestBackupOfAStoppedGuest(t *testing.T) {
-	p := movingPair()
-	p.current.Status.Conditions = []metav1.Condition{{
+	p := MovingPair()
+	p.Current.Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Message: "the guest is stopped; the command `kubectl infra start` starts it",
 	}}
-	require.EqualError(t, p.unavailable(p.current), "only a running guest can be backed up, so run `kubectl infra start shop db` first: the guest is stopped")
+	require.EqualError(t, p.unavailable(p.Current), "only a running guest can be backed up, so run `kubectl infra start shop db` first: the guest is stopped")
 }
 
 // The user interrupts a wait. The error must say that the operation continues.
@@ -40,6 +40,6 @@ func TestInterruptedWait(t *testing.T) {
 	defer server.Close()
 	c, err := New(&rest.Config{Host: server.URL})
 	require.NoError(t, err)
-	_, err = c.follow(ctx, movingPair().DeclaredGuest, &DataOptions{Contracts: c}, nil)
+	_, err = c.follow(ctx, MovingPair().DeclaredGuest, &DataOptions{Contracts: c}, nil)
 	require.ErrorContains(t, err, "the operation continues")
 }

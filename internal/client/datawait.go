@@ -42,7 +42,7 @@ func poll(ctx context.Context, interval time.Duration, done wait.ConditionWithCo
 
 // follow polls a contract and its ComputeContracts until the operation is complete or has failed.
 // The function "check" describes the operation's progress. follow returns the last state that it read.
-func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, check func(*guestPair) (Progress, error)) (p *guestPair, err error) {
+func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, check func(*GuestPair) (Progress, error)) (p *GuestPair, err error) {
 	var last Progress
 	var since time.Time
 	err = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
@@ -79,7 +79,7 @@ func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, ch
 }
 
 // cachedPair reads the deployment from the server's cache, so that polling sends no request to the PDS.
-func (c *Client) cachedPair(ctx context.Context, g DeclaredGuest, contracts *Client) (*guestPair, error) {
+func (c *Client) cachedPair(ctx context.Context, g DeclaredGuest, contracts *Client) (*GuestPair, error) {
 	d := g.Deployment
 	obj := d.Kind.New()
 	err := c.read(d.Kind).Name(d.Name).Param("resourceVersion", "0").Do(ctx).Into(obj)
@@ -175,7 +175,7 @@ func biddingOf(cc *v1alpha1.ComputeContract) Progress {
 
 // replacementOf describes the replacement of a contract's guest. The function "wanted" reports
 // whether a ComputeContract has the guest that the caller waits for.
-func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (Progress, error) {
+func replacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (Progress, error) {
 	d := p.Deployment
 	switch {
 	case !p.wantsGuest():
@@ -186,12 +186,12 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return blocked(d.ConditionMessage(v1alpha1.ConditionOnHold)), nil
 	case p.Deployment.MoveProblem(p.Contract) != "":
 		return blocked(p.Deployment.MoveProblem(p.Contract)), nil
-	case p.next != nil:
+	case p.Next != nil:
 		return handoverOf(p)
-	case p.running() && wanted(p.current):
+	case p.running() && wanted(p.Current):
 		return p.progressOfSuccessor()
-	case p.current != nil && !p.current.Spec.Release && (p.current.Status.HeldAt == nil || p.current.Spec.Data != nil && !compute.Claimed(p.current)):
-		return startOf(p.current) // The contract has no old guest.
+	case p.Current != nil && !p.Current.Spec.Release && (p.Current.Status.HeldAt == nil || p.Current.Spec.Data != nil && !compute.Claimed(p.Current)):
+		return startOf(p.Current) // The contract has no old guest.
 	case EndedError(d, p.Contract) != nil:
 		return blocked(EndedError(d, p.Contract).Error()), nil //nolint:nilerr // the error is the reason for the wait
 	}
@@ -200,7 +200,7 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 			return blocked(d.ConditionMessage(kind)), nil
 		}
 	}
-	if transfer, ok := transferOf(p.current); ok {
+	if transfer, ok := transferOf(p.Current); ok {
 		return transfer, nil
 	}
 	if slices.ContainsFunc(slices.Concat(d.Status.Requests, d.Status.Replacements), func(r v1alpha1.ContractRequest) bool {
@@ -212,11 +212,11 @@ func replacementOf(p *guestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 }
 
 // progressOfSuccessor describes a new guest that has taken over. It may not work yet if the old guest has ended first.
-func (p *guestPair) progressOfSuccessor() (Progress, error) {
+func (p *GuestPair) progressOfSuccessor() (Progress, error) {
 	if p.remembered().Previous == nil {
 		return Progress{ready: true}, nil
 	}
-	start, err := startOf(p.current)
+	start, err := startOf(p.Current)
 	if start.ready {
 		start = Progress{Step: "Switching to the new guest"}
 	}
@@ -224,28 +224,28 @@ func (p *guestPair) progressOfSuccessor() (Progress, error) {
 }
 
 // handoverOf describes a contract that has an old and a new guest.
-func handoverOf(p *guestPair) (Progress, error) {
-	start, err := startOf(p.next)
-	if err != nil || start.blocked || start.Bytes > 0 || !view.GuestExists(p.next) {
+func handoverOf(p *GuestPair) (Progress, error) {
+	start, err := startOf(p.Next)
+	if err != nil || start.blocked || start.Bytes > 0 || !view.GuestExists(p.Next) {
 		return start, err
 	}
 	if start.ready {
 		return Progress{Step: "Switching to the new guest"}, nil
 	}
-	if p.next.Spec.DataRole != v1alpha1.DataStandby || !p.running() {
+	if p.Next.Spec.DataRole != v1alpha1.DataStandby || !p.running() {
 		return start, nil
 	}
 	return p.progressOfOldGuest(start), nil
 }
 
 // progressOfOldGuest describes the backups of a move. It returns its argument if there is nothing to report.
-func (p *guestPair) progressOfOldGuest(otherwise Progress) Progress {
-	if transfer, ok := transferOf(p.current); ok {
+func (p *GuestPair) progressOfOldGuest(otherwise Progress) Progress {
+	if transfer, ok := transferOf(p.Current); ok {
 		return transfer
 	}
-	old := compute.Data(p.current)
-	switch err := p.unavailable(p.current); {
-	case old.FinalBackupFailed && !compute.Silent(p.current):
+	old := compute.Data(p.Current)
+	switch err := p.unavailable(p.Current); {
+	case old.FinalBackupFailed && !compute.Silent(p.Current):
 		return Progress{Obstacle: "the old guest may still serve until its host has stopped it; --force continues without that"}
 	case old.FinalBackupFailed:
 		return Progress{Obstacle: "the final backup of the old guest has failed, and the restore continues without it"}
@@ -254,8 +254,8 @@ func (p *guestPair) progressOfOldGuest(otherwise Progress) Progress {
 	case err != nil:
 		return blocked(err.Error())
 	}
-	pending := old.FinalBackup == "" && (p.current.Spec.DataRole == v1alpha1.DataFenced || old.ObservedRequest != string(p.next.UID))
-	if c := compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && pending && !slices.Contains(passableReasons, c.Reason) {
+	pending := old.FinalBackup == "" && (p.Current.Spec.DataRole == v1alpha1.DataFenced || old.ObservedRequest != string(p.Next.UID))
+	if c := compute.DataFailure(p.Current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && pending && !slices.Contains(passableReasons, c.Reason) {
 		return blocked("the old guest cannot be backed up: " + c.Message)
 	}
 	return otherwise
@@ -267,24 +267,24 @@ var passableReasons = []string{v1alpha1.ReasonOverdue, v1alpha1.ReasonLinkOutsid
 // AwaitData waits until a new guest has received its data. It returns the restored backup's ID, or
 // an empty string if the guest starts empty. It warns if the restore reports a possible loss of data.
 func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions) (id string, err error) {
-	p, err := c.follow(ctx, g, o, func(p *guestPair) (Progress, error) {
+	p, err := c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
 		switch request, err := progressOf(p.Deployment); {
-		case compute.Claimed(p.current):
+		case compute.Claimed(p.Current):
 			return Progress{ready: true}, nil
 		case err != nil:
 			return request, err
-		case p.current == nil || !view.GuestExists(p.current) && compute.DataFailure(p.current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
+		case p.Current == nil || !view.GuestExists(p.Current) && compute.DataFailure(p.Current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
 			request.ready = false
 			return request, nil
 		}
-		return startOf(p.current)
+		return startOf(p.Current)
 	})
-	if err != nil || compute.Data(p.current).Restored == v1alpha1.FromNone {
+	if err != nil || compute.Data(p.Current).Restored == v1alpha1.FromNone {
 		return "", err
 	}
-	if r := meta.FindStatusCondition(p.current.Status.Conditions, v1alpha1.ConditionRestored); r != nil &&
+	if r := meta.FindStatusCondition(p.Current.Status.Conditions, v1alpha1.ConditionRestored); r != nil &&
 		(r.Reason == v1alpha1.ReasonPathNotDeclared || r.Reason == v1alpha1.ReasonPredecessorLost) {
 		o.Warn(printable.Line(r.Message))
 	}
-	return compute.Data(p.current).Restored, nil
+	return compute.Data(p.Current).Restored, nil
 }

@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// movingPair returns a contract whose old guest is Active and whose new guest is Standby.
-func movingPair() *guestPair {
+// MovingPair returns a contract whose old guest is Active and whose new guest is Standby.
+func MovingPair() *GuestPair {
 	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
 	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "db", State: v1alpha1.ContractRequested, Data: &v1alpha1.ContractData{Paths: []string{"/srv"}}}}
 	guest := func(role v1alpha1.DataRole, generation int64) *v1alpha1.ComputeContract {
@@ -29,55 +29,55 @@ func movingPair() *guestPair {
 			Status: v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeHeld, HeldAt: &metav1.Time{}, Data: &v1alpha1.GuestDataStatus{Generation: generation}},
 		}
 	}
-	p := &guestPair{DeclaredGuest: DeclaredGuest{view.AsDeployment(infra), "db"}, spec: &infra.Spec.Contracts[0]}
-	p.current, p.next = guest(v1alpha1.DataActive, 1), guest(v1alpha1.DataStandby, 0)
-	p.next.UID, p.next.Status.Phase, p.next.Status.HeldAt = "next", v1alpha1.ComputeRequesting, nil
-	p.next.Status.Winner, p.next.Status.Receipt = "did:plc:host", &v1alpha1.ContractReceipt{}
+	p := &GuestPair{DeclaredGuest: DeclaredGuest{view.AsDeployment(infra), "db"}, Spec: &infra.Spec.Contracts[0]}
+	p.Current, p.Next = guest(v1alpha1.DataActive, 1), guest(v1alpha1.DataStandby, 0)
+	p.Next.UID, p.Next.Status.Phase, p.Next.Status.HeldAt = "next", v1alpha1.ComputeRequesting, nil
+	p.Next.Status.Winner, p.Next.Status.Receipt = "did:plc:host", &v1alpha1.ContractReceipt{}
 	return p
 }
 
-func failing(kind, reason string) []metav1.Condition {
+func Failing(kind, reason string) []metav1.Condition {
 	return []metav1.Condition{{Type: kind, Status: metav1.ConditionFalse, Reason: reason, Message: "the remedy"}}
 }
 
 // A move meets one problem at a time. The move must count as blocked only if the user must act.
 func TestObstaclesOfAMove(t *testing.T) {
-	backedUp := func(reason string) []metav1.Condition { return failing(v1alpha1.ConditionBackedUp, reason) }
+	backedUp := func(reason string) []metav1.Condition { return Failing(v1alpha1.ConditionBackedUp, reason) }
 	for name, c := range map[string]struct {
-		change  func(*guestPair)
+		change  func(*GuestPair)
 		blocked string
 	}{
-		"no problem": {func(p *guestPair) {
-			p.next.Status.Conditions = failing(v1alpha1.ConditionRestored, v1alpha1.ReasonStandby)
+		"no problem": {func(p *GuestPair) {
+			p.Next.Status.Conditions = Failing(v1alpha1.ConditionRestored, v1alpha1.ReasonStandby)
 		}, ""},
-		"no space": {func(p *guestPair) {
-			p.next.Status.Conditions = failing(v1alpha1.ConditionRestored, v1alpha1.ReasonNoSpace)
+		"no space": {func(p *GuestPair) {
+			p.Next.Status.Conditions = Failing(v1alpha1.ConditionRestored, v1alpha1.ReasonNoSpace)
 		}, "the remedy"},
-		"no host": {func(p *guestPair) {
-			p.next.Status = v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeFailed, Message: "no bid"}
+		"no host": {func(p *GuestPair) {
+			p.Next.Status = v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeFailed, Message: "no bid"}
 		}, "no bid"},
-		"hook fails": {func(p *guestPair) { p.current.Status.Conditions = backedUp(v1alpha1.ReasonHookFailed) }, "the remedy"},
-		"overdue":    {func(p *guestPair) { p.current.Status.Conditions = backedUp(v1alpha1.ReasonOverdue) }, ""},
-		"retry in progress": {func(p *guestPair) {
-			p.current.Status.Conditions, p.current.Status.Data.Progress = backedUp(v1alpha1.ReasonHookFailed), &v1alpha1.DataProgress{}
+		"hook fails": {func(p *GuestPair) { p.Current.Status.Conditions = backedUp(v1alpha1.ReasonHookFailed) }, "the remedy"},
+		"overdue":    {func(p *GuestPair) { p.Current.Status.Conditions = backedUp(v1alpha1.ReasonOverdue) }, ""},
+		"retry in progress": {func(p *GuestPair) {
+			p.Current.Status.Conditions, p.Current.Status.Data.Progress = backedUp(v1alpha1.ReasonHookFailed), &v1alpha1.DataProgress{}
 		}, ""},
-		"rollback of a deleted directory": {func(p *guestPair) {
-			p.current.Status.Conditions, p.current.Status.Data.PendingFrom = backedUp(v1alpha1.ReasonPathMissing), "aaaaaaaa"
+		"rollback of a deleted directory": {func(p *GuestPair) {
+			p.Current.Status.Conditions, p.Current.Status.Data.PendingFrom = backedUp(v1alpha1.ReasonPathMissing), "aaaaaaaa"
 		}, ""},
-		"unreachable": {func(p *guestPair) { p.current.Status.Conditions = failing(v1alpha1.ConditionGuestReachable, "") }, "stage shop db --skip-backup"},
-		"aborted": {func(p *guestPair) {
-			p.next, p.Deployment.Status.Conditions = nil, failing(v1alpha1.ConditionMoving, v1alpha1.ReasonMoveAborted)
+		"unreachable": {func(p *GuestPair) { p.Current.Status.Conditions = Failing(v1alpha1.ConditionGuestReachable, "") }, "stage shop db --skip-backup"},
+		"aborted": {func(p *GuestPair) {
+			p.Next, p.Deployment.Status.Conditions = nil, Failing(v1alpha1.ConditionMoving, v1alpha1.ReasonMoveAborted)
 			p.Deployment.Status.Conditions[0].Message = "db (the remedy)"
 		}, "the remedy"},
-		"not a host": {func(p *guestPair) {
-			p.next.Spec.BidderDIDs, p.next.Status = []string{"did:plc:host"}, v1alpha1.ComputeContractStatus{Conditions: failing(v1alpha1.ConditionBidderFound, v1alpha1.ReasonNoBid)}
-			p.next.Status.Conditions[0].Message = "did:plc:host: it has no offering"
+		"not a host": {func(p *GuestPair) {
+			p.Next.Spec.BidderDIDs, p.Next.Status = []string{"did:plc:host"}, v1alpha1.ComputeContractStatus{Conditions: Failing(v1alpha1.ConditionBidderFound, v1alpha1.ReasonNoBid)}
+			p.Next.Status.Conditions[0].Message = "did:plc:host: it has no offering"
 		}, "no offering"},
-		"not agreed": {func(p *guestPair) {
-			p.next, p.Deployment.Status.Conditions = nil, failing(v1alpha1.ConditionSecretsAgreed, v1alpha1.ReasonRecordChanged)
+		"not agreed": {func(p *GuestPair) {
+			p.Next, p.Deployment.Status.Conditions = nil, Failing(v1alpha1.ConditionSecretsAgreed, v1alpha1.ReasonRecordChanged)
 		}, "the remedy"},
 	} {
-		p := movingPair()
+		p := MovingPair()
 		c.change(p)
 		progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return false })
 		require.NoError(t, err, name)
@@ -90,12 +90,12 @@ func TestObstaclesOfAMove(t *testing.T) {
 // A contract's first guest exists, but is not Held until its restore has finished. The list must show
 // the restore, and then its failure.
 func TestStateOfAGuestThatWaitsForItsData(t *testing.T) {
-	p := movingPair()
-	d, contracts := p.Deployment, map[string]*v1alpha1.ComputeContract{"new": p.next}
+	p := MovingPair()
+	d, contracts := p.Deployment, map[string]*v1alpha1.ComputeContract{"new": p.Next}
 	d.Status.Contracts = []v1alpha1.ContractStatus{{Name: "db", Phase: v1alpha1.ContractPhaseRequesting, Winner: "did:plc:host"}}
-	d.Status.Requests = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "new", UID: p.next.UID}}
+	d.Status.Requests = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "new", UID: p.Next.UID}}
 	assert.Equal(t, StateRestoring, Summarize(d, false, contracts)[0].State)
-	p.next.Status.Conditions = failing(v1alpha1.ConditionRestored, v1alpha1.ReasonNoSpace)
+	p.Next.Status.Conditions = Failing(v1alpha1.ConditionRestored, v1alpha1.ReasonNoSpace)
 	guest := Summarize(d, false, contracts)[0]
 	assert.Equal(t, StateRestoreFailed, guest.State)
 	assert.Equal(t, "the remedy", guest.Message)
@@ -104,7 +104,7 @@ func TestStateOfAGuestThatWaitsForItsData(t *testing.T) {
 // The server fails the first request, and the operation is blocked afterwards. The wait must
 // survive the outage, and must then fail with the obstacle.
 func TestFollowFailsAtALastingObstacle(t *testing.T) {
-	p := movingPair()
+	p := MovingPair()
 	var requests atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if requests.Add(1) == 1 {
@@ -112,7 +112,7 @@ func TestFollowFailsAtALastingObstacle(t *testing.T) {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		assert.NoError(t, json.NewEncoder(w).Encode(manifestOf(p.Deployment)))
+		assert.NoError(t, json.NewEncoder(w).Encode(ManifestOf(p.Deployment)))
 	}))
 	defer server.Close()
 	c, err := New(&rest.Config{Host: server.URL})
@@ -120,24 +120,24 @@ func TestFollowFailsAtALastingObstacle(t *testing.T) {
 	c.blockedTimeout = 10 * time.Millisecond
 	var reported []string
 	o := &DataOptions{Contracts: c, Report: func(p Progress) { reported = append(reported, p.Obstacle) }}
-	_, err = c.follow(t.Context(), p.DeclaredGuest, o, func(*guestPair) (Progress, error) { return blocked("the remedy"), nil })
+	_, err = c.follow(t.Context(), p.DeclaredGuest, o, func(*GuestPair) (Progress, error) { return blocked("the remedy"), nil })
 	require.EqualError(t, err, "the remedy")
 	assert.Equal(t, "the API server is unavailable", reported[0])
 }
 
-func manifestOf(d *Deployment) any {
+func ManifestOf(d *Deployment) any {
 	obj := d.Object.DeepCopyObject()
 	obj.GetObjectKind().SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(d.Kind.Name))
 	return obj
 }
 
 func TestMoveThatWaitsForThePDSIsNotUnderWay(t *testing.T) {
-	p := movingPair()
-	p.next.Status.Conditions = failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
+	p := MovingPair()
+	p.Next.Status.Conditions = Failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
 	require.True(t, p.moveUnderWay(), "the new guest exists")
-	p.next.Status.Receipt = nil
+	p.Next.Status.Receipt = nil
 	require.False(t, p.moveUnderWay())
-	p.next.Status.Conditions = nil
+	p.Next.Status.Conditions = nil
 	require.True(t, p.moveUnderWay())
 }
 

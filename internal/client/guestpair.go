@@ -10,17 +10,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// guestPair is a contract with its ComputeContracts. A contract has two of them during a move.
-type guestPair struct {
+// GuestPair is a contract with its ComputeContracts. A contract has two of them during a move.
+type GuestPair struct {
 	DeclaredGuest
-	// spec is nil if the deployment does not declare the contract.
-	spec *v1alpha1.Contract
-	// current is nil if the contract has no ComputeContract. next is nil unless a move is in progress.
-	current, next *v1alpha1.ComputeContract
+	// Spec is nil if the deployment does not declare the contract.
+	Spec *v1alpha1.Contract
+	// Current is nil if the contract has no ComputeContract. next is nil unless a move is in progress.
+	Current, Next *v1alpha1.ComputeContract
 }
 
 // pair reads the ComputeContracts of a contract. The receiver must be the client that serves them.
-func (c *Client) pair(ctx context.Context, g DeclaredGuest) (p *guestPair, err error) {
+func (c *Client) pair(ctx context.Context, g DeclaredGuest) (p *GuestPair, err error) {
 	read := func(requests []v1alpha1.ContractRequest, superseded bool) (*v1alpha1.ComputeContract, error) {
 		r := find.First(requests, func(r v1alpha1.ContractRequest) bool {
 			return r.Contract == g.Contract && (superseded || !r.Superseded)
@@ -34,15 +34,15 @@ func (c *Client) pair(ctx context.Context, g DeclaredGuest) (p *guestPair, err e
 		}
 		return cc, err
 	}
-	p = &guestPair{DeclaredGuest: g, spec: g.Deployment.Declared(g.Contract)}
-	if p.current, err = read(g.Deployment.Status.Requests, true); err == nil {
-		p.next, err = read(g.Deployment.Status.Replacements, false)
+	p = &GuestPair{DeclaredGuest: g, Spec: g.Deployment.Declared(g.Contract)}
+	if p.Current, err = read(g.Deployment.Status.Requests, true); err == nil {
+		p.Next, err = read(g.Deployment.Status.Replacements, false)
 	}
 	return p, err
 }
 
 // declaredPair is like pair, but fails if the deployment does not declare the contract.
-func (c *Client) declaredPair(ctx context.Context, g DeclaredGuest) (*guestPair, error) {
+func (c *Client) declaredPair(ctx context.Context, g DeclaredGuest) (*GuestPair, error) {
 	if g.Deployment.Declared(g.Contract) == nil {
 		return nil, NoSuchContract(g.Deployment, fmt.Sprintf("%q", g.Contract))
 	}
@@ -50,13 +50,13 @@ func (c *Client) declaredPair(ctx context.Context, g DeclaredGuest) (*guestPair,
 }
 
 // running reports whether the contract has a guest that is not ending.
-func (p *guestPair) running() bool {
-	return p.current != nil && p.current.Status.Phase == v1alpha1.ComputeHeld && !p.current.Spec.Release
+func (p *GuestPair) running() bool {
+	return p.Current != nil && p.Current.Status.Phase == v1alpha1.ComputeHeld && !p.Current.Spec.Release
 }
 
 // wantsGuest reports whether the contract has a guest, or gets one without a further request.
-func (p *guestPair) wantsGuest() bool {
-	return p.spec != nil && p.spec.State == v1alpha1.ContractRequested && p.Deployment.Meta.DeletionTimestamp == nil &&
+func (p *GuestPair) wantsGuest() bool {
+	return p.Spec != nil && p.Spec.State == v1alpha1.ContractRequested && p.Deployment.Meta.DeletionTimestamp == nil &&
 		p.Deployment.PhaseOf(p.Contract) != v1alpha1.ContractPhaseReleased && !view.HasEnded(p.Deployment)
 }
 
@@ -66,8 +66,8 @@ func (g DeclaredGuest) remembered() v1alpha1.ContractDataStatus {
 }
 
 // backups returns the backups that the status of the contract's objects lists, newest first.
-func (p *guestPair) backups() []v1alpha1.Backup {
-	for _, cc := range []*v1alpha1.ComputeContract{p.next, p.current} {
+func (p *GuestPair) backups() []v1alpha1.Backup {
+	for _, cc := range []*v1alpha1.ComputeContract{p.Next, p.Current} {
 		if data := compute.Data(cc); len(data.Backups) > 0 && cc.Spec.DataRole != v1alpha1.DataStandby && !cc.Status.Phase.Finished() {
 			return data.Backups
 		}

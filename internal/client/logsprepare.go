@@ -33,7 +33,7 @@ func (c *Client) PreparingGuest(ctx context.Context, contracts *Client, ref Gues
 			waiting(g)
 		}
 		err = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
-			var p *guestPair
+			var p *GuestPair
 			d, err := c.Deployment(ctx, g.Deployment.Target)
 			if err == nil {
 				p, err = contracts.pair(ctx, DeclaredGuest{Deployment: d, Contract: g.Contract})
@@ -44,7 +44,7 @@ func (c *Client) PreparingGuest(ctx context.Context, contracts *Client, ref Gues
 			if err != nil {
 				return false, err
 			}
-			found = find.First([]*v1alpha1.ComputeContract{p.next, p.current}, preparing)
+			found = find.First([]*v1alpha1.ComputeContract{p.Next, p.Current}, preparing)
 			return found != nil || !wait || !d.AwaitsGuest(g.Contract), nil
 		})
 	}

@@ -17,8 +17,8 @@ import (
 )
 
 // requireReplace returns an error unless an edit of the contract replaces its guest.
-func (p *guestPair) requireReplace() error {
-	if p.spec.Replace == v1alpha1.ReplaceOnChange {
+func (p *GuestPair) requireReplace() error {
+	if p.Spec.Replace == v1alpha1.ReplaceOnChange {
 		return nil
 	}
 	return fmt.Errorf("%s does not have replace: OnChange, so nothing was changed; to allow a new guest, run:\n  "+
@@ -26,22 +26,22 @@ func (p *guestPair) requireReplace() error {
 }
 
 // checkHandover returns an error if the contract's data cannot be passed to a new guest now.
-func (p *guestPair) checkHandover() error {
+func (p *GuestPair) checkHandover() error {
 	if err := p.requireData(); err != nil || !p.running() {
 		return err
 	}
-	if err := p.unavailable(p.current); err != nil {
+	if err := p.unavailable(p.Current); err != nil {
 		return fmt.Errorf("nothing was changed, because the old guest must take a final backup: %w", err)
 	}
 	return nil
 }
 
-func (p *guestPair) paths() string { return printable.Line(strings.Join(p.spec.Data.Paths, ", ")) }
+func (p *GuestPair) paths() string { return printable.Line(strings.Join(p.Spec.Data.Paths, ", ")) }
 
 // unchecked returns a sentence to append to a confirmation if no check guards the move of the
 // contract's data, and otherwise "".
-func (p *guestPair) unchecked() string {
-	if p.spec.Data == nil || slices.ContainsFunc(p.Deployment.Spec.Checks, func(c v1alpha1.Check) bool { return c.Contract == p.Contract }) {
+func (p *GuestPair) unchecked() string {
+	if p.Spec.Data == nil || slices.ContainsFunc(p.Deployment.Spec.Checks, func(c v1alpha1.Check) bool { return c.Contract == p.Contract }) {
 		return ""
 	}
 	return " The contract has no check in spec.checks, so the old guest ends even if a service does not work in the new one."
@@ -54,24 +54,24 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 	if err != nil {
 		return nil, err
 	}
-	there := p.running() && p.current.Status.Winner == host
+	there := p.running() && p.Current.Status.Winner == host
 	switch err := p.requireReplace(); {
 	case err != nil:
 		return nil, err
-	case slices.Contains(p.spec.DenyBidderDIDs, host):
+	case slices.Contains(p.Spec.DenyBidderDIDs, host):
 		return nil, fmt.Errorf("%s excludes the host %s, so nothing was changed: remove the host from denyBidderDids first", g, host)
-	case there && p.next != nil:
+	case there && p.Next != nil:
 		return nil, fmt.Errorf("the old guest of %s runs at that host, but a move is in progress: to cancel it, run kubectl infra move %s --abort", g, g.args())
-	case there && (len(p.spec.BidderDIDs) == 0 || slices.Contains(p.spec.BidderDIDs, host)):
+	case there && (len(p.Spec.BidderDIDs) == 0 || slices.Contains(p.Spec.BidderDIDs, host)):
 		return &DataResult{Deployment: g.Deployment, Completed: true}, nil
 	}
 	if err := p.checkStopFirst(o); err != nil {
 		return nil, err
 	}
-	edited := p.spec.DeepCopy()
+	edited := p.Spec.DeepCopy()
 	edited.BidderDIDs = []string{host}
-	if !there && !slices.Equal(p.spec.BidderDIDs, edited.BidderDIDs) {
-		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
+	if !there && !slices.Equal(p.Spec.BidderDIDs, edited.BidderDIDs) {
+		if err := o.Contracts.checkAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
 		if err := c.checkOwnDisk(ctx, edited, p.dataToMove(), o); err != nil {
@@ -88,17 +88,17 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 	if result.Changed {
 		o.Warn("bidderDids now lists only " + host + "; to let other hosts replace a failed guest, add them after the move")
 	}
-	return result, c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) {
-		if p.spec != nil && !slices.Contains(p.spec.BidderDIDs, host) {
+	return result, c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) {
+		if p.Spec != nil && !slices.Contains(p.Spec.BidderDIDs, host) {
 			return Progress{}, errReverted
 		}
 		return replacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return cc.Status.Winner == host })
 	})
 }
 
-func (p *guestPair) confirmMove(ctx context.Context, host string, o *DataOptions) error {
+func (p *GuestPair) confirmMove(ctx context.Context, host string, o *DataOptions) error {
 	fate := "The new guest has an empty disk."
-	if p.spec.Data != nil {
+	if p.Spec.Data != nil {
 		if err := p.checkHandover(); err != nil {
 			return err
 		}
@@ -107,14 +107,14 @@ func (p *guestPair) confirmMove(ctx context.Context, host string, o *DataOptions
 	if !p.running() {
 		return nil
 	}
-	if p.spec.Data == nil {
+	if p.Spec.Data == nil {
 		o.Warn(p.String() + " declares no data, so its disk is not moved: the new guest starts with an empty disk")
 	}
 	return o.confirmReplacement(ctx, p, "This replaces the guest of %s with a guest at %s. %s", p, host, fate+p.unchecked())
 }
 
 // awaitReplacement is like awaitResult, for an edit that requires a new guest.
-func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *DataResult, o *DataOptions, check func(*guestPair) (Progress, error)) error {
+func (c *Client) awaitReplacement(ctx context.Context, p *GuestPair, result *DataResult, o *DataOptions, check func(*GuestPair) (Progress, error)) error {
 	if !p.wantsGuest() {
 		advice := "kubectl infra request " + p.args()
 		if EndedError(p.Deployment, p.Contract) != nil {
@@ -123,8 +123,8 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 		o.Warn(fmt.Sprintf("%s has no guest, so the change applies to its next guest; to get one, run: %s", p, advice))
 		return nil
 	}
-	if p.running() && p.current.Annotations[v1alpha1.AnnotationAbortedMove] != "" { // An aborted move restarts only on request.
-		if err := o.instruct(ctx, p.current, v1alpha1.AnnotationAbortedMove, ""); err != nil {
+	if p.running() && p.Current.Annotations[v1alpha1.AnnotationAbortedMove] != "" { // An aborted move restarts only on request.
+		if err := o.instruct(ctx, p.Current, v1alpha1.AnnotationAbortedMove, ""); err != nil {
 			return err
 		}
 	}
@@ -134,8 +134,8 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 		following.Wait = o.Wait || o.StopFirst || o.Force
 	}
 	var serving *v1alpha1.ComputeContract
-	err := c.awaitResult(ctx, p.Contract, result, &following, func(p *guestPair) (Progress, error) {
-		serving = p.current
+	err := c.awaitResult(ctx, p.Contract, result, &following, func(p *GuestPair) (Progress, error) {
+		serving = p.Current
 		progress, err := check(p)
 		if err == nil {
 			progress, err = s.steer(ctx, p, progress)
@@ -144,7 +144,7 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 		return p.withOutage(progress), err
 	})
 	result.Completed = result.Completed && o.Wait
-	if changes := changedPorts(p.DeclaredGuest, p.current, serving); changes != "" {
+	if changes := changedPorts(p.DeclaredGuest, p.Current, serving); changes != "" {
 		o.Warn(changes)
 	}
 	if err == nil || errors.Is(err, errReverted) || errors.Is(err, errNoSuchBackup) || IsAbsent(err) {
@@ -156,7 +156,7 @@ func (c *Client) awaitReplacement(ctx context.Context, p *guestPair, result *Dat
 
 // awaitResult waits until an edit has taken effect, if the options ask for that. It records the
 // outcome in the result.
-func (c *Client) awaitResult(ctx context.Context, contract string, result *DataResult, o *DataOptions, check func(*guestPair) (Progress, error)) error {
+func (c *Client) awaitResult(ctx context.Context, contract string, result *DataResult, o *DataOptions, check func(*GuestPair) (Progress, error)) error {
 	if !o.Wait || o.isDryRun() {
 		return nil
 	}
@@ -174,7 +174,7 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	if err != nil {
 		return nil, err
 	}
-	if p.remembered().Previous != nil && p.spec.Data != nil {
+	if p.remembered().Previous != nil && p.Spec.Data != nil {
 		return c.returnToPrevious(ctx, p, o)
 	}
 	if !p.running() {
@@ -186,7 +186,7 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	if next.UID == "" && len(fields) == 0 {
 		return nil, fmt.Errorf("no move of %s is in progress; to return after a completed move, run kubectl infra move %s --to HOST", g, g.args())
 	}
-	if p.next != nil && p.next.Spec.DataRole != v1alpha1.DataStandby {
+	if p.Next != nil && p.Next.Spec.DataRole != v1alpha1.DataStandby {
 		o.Warn("the old guest continues with its own data, so everything that was written in the new guest is lost, unless a backup contains it")
 	}
 	reverts := ""
@@ -197,8 +197,8 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 		return nil, err
 	}
 	// The annotation comes first. The new guest can become Active at any moment, and an edit does not stop it then.
-	if next.UID != "" && p.current.Spec.Data != nil {
-		if err := o.instructAbort(ctx, p.current, next); err != nil {
+	if next.UID != "" && p.Current.Spec.Data != nil {
+		if err := o.instructAbort(ctx, p.Current, next); err != nil {
 			return nil, err
 		}
 	}
@@ -208,7 +208,7 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	}
 	o.warnReverted(fields)
 	result.Changed = true
-	return result, c.awaitResult(ctx, g.Contract, result, o, func(now *guestPair) (Progress, error) { return abortOf(now, p) })
+	return result, c.awaitResult(ctx, g.Contract, result, o, func(now *GuestPair) (Progress, error) { return abortOf(now, p) })
 }
 
 func (o *DataOptions) instructAbort(ctx context.Context, old *v1alpha1.ComputeContract, next v1alpha1.ContractRequest) error {
@@ -230,18 +230,18 @@ func (o *DataOptions) warnReverted(fields []string) {
 }
 
 // abortOf describes an aborted move. The second argument is the state before the abort.
-func abortOf(p, before *guestPair) (Progress, error) {
-	old := p.current
+func abortOf(p, before *GuestPair) (Progress, error) {
+	old := p.Current
 	switch d := p.Deployment; {
-	case !p.running() || old.UID != before.current.UID:
+	case !p.running() || old.UID != before.Current.UID:
 		return Progress{}, fmt.Errorf("the old guest ended before the move was aborted: see kubectl infra tree %s", d.Arg())
 	case d.Status.ObservedGeneration < d.Meta.Generation:
 		return Progress{Step: "Waiting for the controller"}, nil
 	case old.Spec.DataRole == v1alpha1.DataFenced && p.Deployment.MoveProblem(p.Contract) != "":
 		return blocked(p.Deployment.MoveProblem(p.Contract)), nil
-	case p.next != nil && compute.Data(p.next).Finished && !compute.Silent(p.next):
+	case p.Next != nil && compute.Data(p.Next).Finished && !compute.Silent(p.Next):
 		return Progress{Obstacle: "the new guest may still serve until its host confirms its end; --force continues without that"}, nil
-	case p.next != nil || old.Spec.DataRole == v1alpha1.DataFenced:
+	case p.Next != nil || old.Spec.DataRole == v1alpha1.DataFenced:
 		return p.withOutage(Progress{Step: "Stopping the new guest"}), nil
 	case compute.Data(old).FinalBackup == "" && !compute.MayBeFenced(old):
 		return Progress{ready: true}, nil
@@ -254,20 +254,20 @@ func abortOf(p, before *guestPair) (Progress, error) {
 
 // reverted returns the contract without the edits that require a new guest, and the names of the
 // fields that differ.
-func (p *guestPair) reverted() (c *v1alpha1.Contract, fields []string) {
-	c, old := p.spec.DeepCopy(), compute.AsPrevious(p.current, p.spec)
+func (p *GuestPair) reverted() (c *v1alpha1.Contract, fields []string) {
+	c, old := p.Spec.DeepCopy(), compute.AsPrevious(p.Current, p.Spec)
 	fields = revertHosts(c, old)
-	if c.Data.RestoreKey() != "" && !hasApplied(p.current, c.Data) {
+	if c.Data.RestoreKey() != "" && !hasApplied(p.Current, c.Data) {
 		revert(&fields, "data.from", &c.Data.From, "")
 		c.Data.RestoreToken = ""
 	}
-	if compute.WrongPlatform(c.GuestSpec(), p.current) {
-		revert(&fields, "architecture", &c.Architecture, p.current.Spec.Architecture)
-		revert(&fields, "isolation", &c.Isolation, p.current.Spec.Isolation)
+	if compute.WrongPlatform(c.GuestSpec(), p.Current) {
+		revert(&fields, "architecture", &c.Architecture, p.Current.Spec.Architecture)
+		revert(&fields, "isolation", &c.Isolation, p.Current.Spec.Isolation)
 	}
 	now := c.GuestSpec()
-	now.SecretsRef = p.current.Spec.SecretsRef
-	if baseline := p.current.Annotations[v1alpha1.AnnotationBaseline]; baseline != "" && !now.NeedsNewGuest(baseline, "") {
+	now.SecretsRef = p.Current.Spec.SecretsRef
+	if baseline := p.Current.Annotations[v1alpha1.AnnotationBaseline]; baseline != "" && !now.NeedsNewGuest(baseline, "") {
 		return c, fields // The spec of an adopted guest can differ from a contract that nobody has edited.
 	}
 	return c, append(fields, revertGuest(c, old)...)
@@ -308,11 +308,11 @@ func revert[T any](changed *[]string, name string, field *T, value T) {
 }
 
 // withOutage replaces the progress of a replacement if that waits for the PDS.
-func (p *guestPair) withOutage(progress Progress) Progress {
+func (p *GuestPair) withOutage(progress Progress) Progress {
 	if progress.ready || progress.blocked || progress.Bytes > 0 || p.moveUnderWay() {
 		return progress
 	}
-	if obstacle := recordsObstacle(cmp.Or(p.next, p.current)); obstacle != "" {
+	if obstacle := recordsObstacle(cmp.Or(p.Next, p.Current)); obstacle != "" {
 		return Progress{Obstacle: obstacle}
 	}
 	return progress

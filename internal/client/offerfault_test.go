@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"encoding/json"
@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -55,10 +56,10 @@ func TestAMissingGuestIsExplainedByItsOffer(t *testing.T) {
 				_ = json.NewEncoder(w).Encode(answer)
 			}))
 			t.Cleanup(server.Close)
-			c, err := New(&rest.Config{Host: server.URL})
+			c, err := client.New(&rest.Config{Host: server.URL})
 			require.NoError(t, err)
 
-			_, err = c.Dial(t.Context(), DirectGuest{ComputeContract: cc})
+			_, err = c.Dial(t.Context(), client.DirectGuest{ComputeContract: cc})
 			require.ErrorContains(t, err, "has no guest yet")
 			require.Equal(t, tc.blamed, strings.Contains(err.Error(), cause), err)
 			require.Equal(t, !tc.blamed, strings.Contains(err.Error(), "kubectl wait"), err)

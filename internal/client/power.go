@@ -157,10 +157,10 @@ func (c *Client) checkPowerChange(ctx context.Context, d *Deployment, edit Contr
 			continue
 		}
 		stops := state == v1alpha1.PowerStopped
-		if !restarts && stops == compute.Stopped(p.current) { // The edit only withdraws a pending request.
+		if !restarts && stops == compute.Stopped(p.Current) { // The edit only withdraws a pending request.
 			continue
 		}
-		if err := c.checkAccount(ctx, p.current); err != nil {
+		if err := c.checkAccount(ctx, p.Current); err != nil {
 			return err
 		}
 	}

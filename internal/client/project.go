@@ -142,16 +142,16 @@ func (c *Client) updatableGuest(ctx context.Context, g DeclaredGuest) (*v1alpha1
 		err = errors.New(g.Deployment.ConditionMessage(v1alpha1.ConditionSecretsAgreed))
 	case p.moveUnderWay():
 		err = fmt.Errorf("%w: wait for the move, or run kubectl infra move %s --abort", ErrMoving, g.Deployment.Name)
-	case p.spec.PowerState == v1alpha1.PowerStopped:
+	case p.Spec.PowerState == v1alpha1.PowerStopped:
 		err = fmt.Errorf("%s is %w: run kubectl infra start %[1]s", g.Deployment.Name, errStopped)
 	case p.wantsGuest() && EndedError(g.Deployment, g.Contract) == nil && !p.running():
 		return nil, nil
-	case p.running() && compute.Reason(p.current, v1alpha1.ConditionSecretCurrent) == v1alpha1.ReasonNotApproved:
+	case p.running() && compute.Reason(p.Current, v1alpha1.ConditionSecretCurrent) == v1alpha1.ReasonNotApproved:
 		err = fmt.Errorf("the guest is not approved for the Secret: review it, and run kubectl infra agree %s", g.args())
 	default:
 		err = p.checkBackup()
 	}
-	return p.current, err
+	return p.Current, err
 }
 
 // DeliverSecret asks the controller to read a guest's Secret at once. Without that, it does so within 30 seconds.
@@ -162,11 +162,11 @@ func (c *Client) DeliverSecret(ctx context.Context, cc *v1alpha1.ComputeContract
 // SecretProblem returns the condition that says why a contract's guest lacks its Secret, or nil.
 func (c *Client) SecretProblem(ctx context.Context, d *Deployment, contracts *Client) *metav1.Condition {
 	p, err := c.cachedPair(ctx, DeclaredGuest{d, GuestContract}, contracts)
-	if err != nil || p.current == nil {
+	if err != nil || p.Current == nil {
 		return nil
 	}
-	if compute.Reason(p.current, v1alpha1.ConditionConfigured) == v1alpha1.ReasonSecretMissing {
-		return meta.FindStatusCondition(p.current.Status.Conditions, v1alpha1.ConditionConfigured)
+	if compute.Reason(p.Current, v1alpha1.ConditionConfigured) == v1alpha1.ReasonSecretMissing {
+		return meta.FindStatusCondition(p.Current.Status.Conditions, v1alpha1.ConditionConfigured)
 	}
-	return compute.Condition(p.current, v1alpha1.ConditionSecretCurrent, metav1.ConditionFalse)
+	return compute.Condition(p.Current, v1alpha1.ConditionSecretCurrent, metav1.ConditionFalse)
 }

@@ -97,10 +97,10 @@ func (u *ProjectUpdate) askWithData(ctx context.Context, g DeclaredGuest, q proj
 // hostFree returns nil unless the free space of a guest's host is known.
 func (u *ProjectUpdate) hostFree(ctx context.Context, g DeclaredGuest) *int64 {
 	p, err := u.Options.Contracts.declaredPair(ctx, g)
-	if err != nil || p.current == nil {
+	if err != nil || p.Current == nil {
 		return nil
 	}
-	if free, known := u.Options.Contracts.HostFreeBytes(ctx, p.current); known {
+	if free, known := u.Options.Contracts.HostFreeBytes(ctx, p.Current); known {
 		return &free
 	}
 	return nil

@@ -30,13 +30,13 @@ func (c *Client) recheck(ctx context.Context, g DeclaredGuest, result *project.R
 		if err != nil || !p.running() {
 			return true, err
 		}
-		outdated := result.Report != nil && compute.ApplyProjectReport(p.current.DeepCopy(), result.Report)
-		if stored := compute.Health(p.current); stored == nil || stored.Status == expected && !outdated {
+		outdated := result.Report != nil && compute.ApplyProjectReport(p.Current.DeepCopy(), result.Report)
+		if stored := compute.Health(p.Current); stored == nil || stored.Status == expected && !outdated {
 			return true, nil
 		}
-		if p.current.Annotations[annotation.CheckNow] == request {
+		if p.Current.Annotations[annotation.CheckNow] == request {
 			return false, nil
 		}
-		return false, c.Recovery().Instruct(ctx, p.current.Name, annotation.CheckNow, request)
+		return false, c.Recovery().Instruct(ctx, p.Current.Name, annotation.CheckNow, request)
 	})
 }

@@ -23,11 +23,11 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 		return equality.Semantic.DeepEqual([]any{is.Resources, is.Ports, is.Image}, []any{edited.Resources, edited.Ports, edited.Image}) &&
 			(len(edited.BidderDIDs) == 0 || slices.Contains(edited.BidderDIDs, cc.Status.Winner)) && !compute.WrongPlatform(&wanted, cc)
 	}
-	if p.running() && !fits(p.current) {
+	if p.running() && !fits(p.Current) {
 		if err := cmp.Or(p.requireReplace(), p.checkHandover(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
-		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
+		if err := o.Contracts.checkAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
 		if err := o.confirmReplacement(ctx, p, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {
@@ -38,8 +38,8 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 	if err != nil {
 		return nil, err
 	}
-	return result, c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) {
-		if o.ignoreChecks && p.next == nil && p.running() && fits(p.current) {
+	return result, c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) {
+		if o.ignoreChecks && p.Next == nil && p.running() && fits(p.Current) {
 			return Progress{ready: true}, nil
 		}
 		return replacementOf(p, fits)

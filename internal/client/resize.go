@@ -57,21 +57,21 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *Data
 	}
 	edited := g.Resized(size, o.Warn)
 	isSize := func(r *v1alpha1.ComputeResources) bool { return equality.Semantic.DeepEqual(r, edited.Resources) }
-	keepsGuest := !size.changesGuest() || p.running() && isSize(p.spec.Resources) && isSize(p.current.Spec.Resources)
+	keepsGuest := !size.changesGuest() || p.running() && isSize(p.Spec.Resources) && isSize(p.Current.Spec.Resources)
 	fate := "The guest declares no data, so it loses all its files."
 	switch {
-	case keepsGuest && !equality.Semantic.DeepEqual(p.spec.Data, edited.Data):
+	case keepsGuest && !equality.Semantic.DeepEqual(p.Spec.Data, edited.Data):
 		return c.setBackupLimit(ctx, g, edited.Data.MaxSize, o)
 	case keepsGuest:
 		return &DataResult{Deployment: g.Deployment, Completed: true}, nil
-	case p.running() && p.spec.Data != nil:
+	case p.running() && p.Spec.Data != nil:
 		fate, err = "The guest loses all files outside "+p.paths()+".", p.checkHandover()
 	}
 	if p.running() {
 		if err := cmp.Or(err, p.requireReplace(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
-		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
+		if err := o.Contracts.checkAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
 		if err := o.confirmReplacement(ctx, p, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+p.unchecked()); err != nil {
@@ -82,8 +82,8 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *Data
 	if err != nil {
 		return nil, err
 	}
-	return result, c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) {
-		if p.spec != nil && !isSize(p.spec.Resources) {
+	return result, c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) {
+		if p.Spec != nil && !isSize(p.Spec.Resources) {
 			return Progress{}, errReverted
 		}
 		return replacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return isSize(cc.Spec.Resources) })

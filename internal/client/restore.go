@@ -182,12 +182,12 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 	if err := p.checkStopFirst(o); err != nil {
 		return nil, err
 	}
-	edited, started := p.spec.DeepCopy(), p.restores(r)
+	edited, started := p.Spec.DeepCopy(), p.restores(r)
 	if !started {
 		edited.Data.From, edited.Data.RestoreToken = r.Value(), rand.Text()
 	}
-	if !started && p.running() && compute.Claimed(p.current) {
-		if err := o.Contracts.checkAccount(ctx, p.current); err != nil {
+	if !started && p.running() && compute.Claimed(p.Current) {
+		if err := o.Contracts.checkAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
 		if err := c.checkOwnDisk(ctx, edited, r.Backup.Size, o); err != nil {
@@ -202,13 +202,13 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 		return nil, err
 	}
 	stored := result.Deployment.Declared(g.Contract).Data // A server of an earlier release drops the token.
-	if hasApplied(p.current, stored) {
+	if hasApplied(p.Current, stored) {
 		return nil, fmt.Errorf("%s has already restored %s, and the server is too old to repeat that: upgrade it, or specify more digits of the ID", p, r.Value())
 	}
-	err = c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) { return restoreOf(p, stored) })
+	err = c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) { return restoreOf(p, stored) })
 	if errors.Is(err, errNoSuchBackup) && result.Changed { // The value would block the contract's next guest.
 		quiet := &DataOptions{FieldManager: o.FieldManager}
-		if _, failed := c.editContract(ctx, DeclaredGuest{result.Deployment, g.Contract}, p.spec, quiet); failed != nil {
+		if _, failed := c.editContract(ctx, DeclaredGuest{result.Deployment, g.Contract}, p.Spec, quiet); failed != nil {
 			return nil, fmt.Errorf("%w; remove data.from from the contract, because it could not be reverted: %w", err, failed)
 		}
 		return nil, fmt.Errorf("%w; the contract was reverted", err)
@@ -216,11 +216,11 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 	return result, err
 }
 
-func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOptions) error {
-	if p.spec.PowerState == v1alpha1.PowerStopped {
+func (p *GuestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOptions) error {
+	if p.Spec.PowerState == v1alpha1.PowerStopped {
 		return fmt.Errorf("nothing was changed, because the new guest would be stopped too: run `kubectl infra start %s` first", p.args())
 	}
-	if c := dataProblem(p.current.Status.Conditions); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
+	if c := dataProblem(p.Current.Status.Conditions); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
 		return fmt.Errorf("the storage has no backups of %s, so nothing was changed: correct the location, "+
 			"or start over with the guest's present data by running kubectl infra backup %s --claim", p, p.args())
 	}
@@ -233,18 +233,18 @@ func (p *guestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOpt
 }
 
 // restores reports whether an earlier command has started the restore of a backup, which is not complete.
-func (p *guestPair) restores(r *BackupRef) bool {
-	data := p.spec.Data
+func (p *GuestPair) restores(r *BackupRef) bool {
+	data := p.Spec.Data
 	source, _ := v1alpha1.ParseFrom(data.From) // The server has validated the value.
 	sameBackup := source.ID != "" && source.Repository == r.Repository && strings.HasPrefix(r.Backup.ID, source.ID)
 	if data.From != r.Value() && !sameBackup {
 		return false
 	}
-	if p.current == nil || compute.Departing(p.current) {
+	if p.Current == nil || compute.Departing(p.Current) {
 		return false
 	}
-	spent := p.next == nil && p.remembered().AppliedFrom == data.RestoreKey()
-	return !spent && !hasApplied(p.current, data)
+	spent := p.Next == nil && p.remembered().AppliedFrom == data.RestoreKey()
+	return !spent && !hasApplied(p.Current, data)
 }
 
 // hasApplied reports whether the restore that data requests precedes a guest, which may be nil.
@@ -253,12 +253,12 @@ func hasApplied(cc *v1alpha1.ComputeContract, data *v1alpha1.ContractData) bool 
 }
 
 // restoreOf describes a restore, for which the contract has received the given data.
-func restoreOf(p *guestPair, data *v1alpha1.ContractData) (Progress, error) {
+func restoreOf(p *GuestPair, data *v1alpha1.ContractData) (Progress, error) {
 	value := data.From
-	if p.spec != nil && p.spec.Data.RestoreKey() != data.RestoreKey() {
+	if p.Spec != nil && p.Spec.Data.RestoreKey() != data.RestoreKey() {
 		return Progress{}, errReverted
 	}
-	for _, cc := range []*v1alpha1.ComputeContract{p.next, p.current} {
+	for _, cc := range []*v1alpha1.ComputeContract{p.Next, p.Current} {
 		if cc == nil || cc.Spec.Data == nil || cc.Spec.Data.From != value {
 			continue
 		}
@@ -271,13 +271,13 @@ func restoreOf(p *guestPair, data *v1alpha1.ContractData) (Progress, error) {
 	}
 	progress, err := replacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return hasApplied(cc, data) })
 	if progress.ready {
-		return startOf(p.current)
+		return startOf(p.Current)
 	}
-	if err != nil || p.next != nil || !p.running() || progress.Obstacle != "" || compute.Data(p.current).Progress != nil || compute.Data(p.current).PendingFrom == value {
+	if err != nil || p.Next != nil || !p.running() || progress.Obstacle != "" || compute.Data(p.Current).Progress != nil || compute.Data(p.Current).PendingFrom == value {
 		return progress, err
 	}
 	// The controller has not found the backup yet.
-	conditions := p.current.Status.Conditions
+	conditions := p.Current.Status.Conditions
 	if c := compute.DataFailure(conditions, v1alpha1.ConditionRestored); c != nil {
 		return blocked(c.Message), nil
 	}

@@ -32,37 +32,37 @@ type steering struct {
 }
 
 // steer returns the given progress, unless the lack of a slot describes the move better.
-func (s *steering) steer(ctx context.Context, p *guestPair, progress Progress) (Progress, error) {
-	if p.next == nil || !p.running() || !compute.DeclaresData(p.current) {
+func (s *steering) steer(ctx context.Context, p *GuestPair, progress Progress) (Progress, error) {
+	if p.Next == nil || !p.running() || !compute.DeclaresData(p.Current) {
 		return progress, nil
 	}
-	helps := compute.MayFreeSlot(p.current, p.next)
-	requested := s.StopFirst || compute.StopFirstRequested(p.current, p.next)
+	helps := compute.MayFreeSlot(p.Current, p.Next)
+	requested := s.StopFirst || compute.StopFirstRequested(p.Current, p.Next)
 	switch {
 	case helps && !requested:
 		progress = s.offer(p)
 	case helps && p.Deployment.MoveProblem(p.Contract) == "":
 		progress = p.progressOfOldGuest(Progress{Step: "Backing up the old guest"})
-	case requested && !helps && compute.Reason(p.next, v1alpha1.ConditionBidderFound) == v1alpha1.ReasonNoBid:
-		return blocked("the old guest is kept, because its end would not make room for the new one: " + biddingOf(p.next).Obstacle), nil
+	case requested && !helps && compute.Reason(p.Next, v1alpha1.ConditionBidderFound) == v1alpha1.ReasonNoBid:
+		return blocked("the old guest is kept, because its end would not make room for the new one: " + biddingOf(p.Next).Obstacle), nil
 	}
-	if s.instructed == p.next.UID || compute.Departing(p.next) {
+	if s.instructed == p.Next.UID || compute.Departing(p.Next) {
 		return progress, nil
 	}
 	for key, wanted := range map[string]bool{v1alpha1.AnnotationStopFirst: s.StopFirst, v1alpha1.AnnotationForceMove: s.Force} {
 		if !wanted {
 			continue
 		}
-		if err := s.instruct(ctx, p.current, key, string(p.next.UID)); err != nil {
+		if err := s.instruct(ctx, p.Current, key, string(p.Next.UID)); err != nil {
 			return progress, err
 		}
 	}
-	s.instructed = p.next.UID
+	s.instructed = p.Next.UID
 	return progress, nil
 }
 
 // offer describes a move whose host seems to be full. After a while, it asks whether to end the old guest first.
-func (s *steering) offer(p *guestPair) Progress {
+func (s *steering) offer(p *GuestPair) Progress {
 	obstacle := fmt.Sprintf("no host has room for a second guest; if the host is full or the old guest holds a port, run `kubectl infra move %s --stop-first`", p.args())
 	s.fullSince = cmp.Or(s.fullSince, time.Now())
 	if time.Since(s.fullSince) < hostFullAfter {
@@ -77,14 +77,14 @@ func (s *steering) offer(p *guestPair) Progress {
 }
 
 // checkStopFirst refuses the option StopFirst if the guest could not return, and otherwise warns of its risks.
-func (p *guestPair) checkStopFirst(o *DataOptions) error {
+func (p *GuestPair) checkStopFirst(o *DataOptions) error {
 	if !o.StopFirst || !p.running() {
 		return nil
 	}
 	if err := p.requireData(); err != nil {
 		return err
 	}
-	if compute.Notice(p.current) != nil {
+	if compute.Notice(p.Current) != nil {
 		return fmt.Errorf("--stop-first: the host has announced the end of %s and may not start another guest, so nothing was changed: "+
 			"run kubectl infra move %s --to HOST", p, p.args())
 	}
@@ -111,26 +111,26 @@ func (c *Client) ContinueMove(ctx context.Context, g DeclaredGuest, o *DataOptio
 		return nil, err
 	}
 	result := &DataResult{Deployment: g.Deployment, Changed: true}
-	return result, c.awaitReplacement(ctx, p, result, o, func(now *guestPair) (Progress, error) {
-		if now.running() && now.current.UID == p.current.UID && !now.moveIsDue() {
+	return result, c.awaitReplacement(ctx, p, result, o, func(now *GuestPair) (Progress, error) {
+		if now.running() && now.Current.UID == p.Current.UID && !now.moveIsDue() {
 			return Progress{}, errReverted
 		}
-		return replacementOf(now, func(cc *v1alpha1.ComputeContract) bool { return cc.UID != p.current.UID })
+		return replacementOf(now, func(cc *v1alpha1.ComputeContract) bool { return cc.UID != p.Current.UID })
 	})
 }
 
-func (p *guestPair) moveIsDue() bool {
-	if !p.running() || p.spec == nil {
+func (p *GuestPair) moveIsDue() bool {
+	if !p.running() || p.Spec == nil {
 		return false
 	}
 	_, fields := p.reverted()
-	return p.next != nil || len(fields) > 0
+	return p.Next != nil || len(fields) > 0
 }
 
 // returnToPrevious aborts a move whose old guest has ended first. It requests such a guest again, with
 // the data of its last backup.
-func (c *Client) returnToPrevious(ctx context.Context, p *guestPair, o *DataOptions) (*DataResult, error) {
-	previous, edited := p.remembered().Previous, p.spec.DeepCopy()
+func (c *Client) returnToPrevious(ctx context.Context, p *GuestPair, o *DataOptions) (*DataResult, error) {
+	previous, edited := p.remembered().Previous, p.Spec.DeepCopy()
 	fields := slices.Concat(revertHosts(edited, previous), revertGuest(edited, previous))
 	if edited.Data.From != previous.Backup { // Otherwise an earlier command has started this abort.
 		edited.Data.From, edited.Data.RestoreToken = previous.Backup, rand.Text()
@@ -145,5 +145,5 @@ func (c *Client) returnToPrevious(ctx context.Context, p *guestPair, o *DataOpti
 	}
 	o.warnReverted(fields)
 	o.StopFirst = true
-	return result, c.awaitReplacement(ctx, p, result, o, func(p *guestPair) (Progress, error) { return restoreOf(p, edited.Data) })
+	return result, c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) { return restoreOf(p, edited.Data) })
 }

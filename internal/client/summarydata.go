@@ -26,8 +26,8 @@ func dataProblem(conditions []metav1.Condition) *metav1.Condition {
 	return cmp.Or(compute.DataFailure(conditions, v1alpha1.ConditionBackedUp), compute.DataFailure(conditions, v1alpha1.ConditionRestored))
 }
 
-func (v *guestView) pair() *guestPair {
-	return &guestPair{DeclaredGuest: DeclaredGuest{v.Deployment, v.Spec.Name}, spec: &v.Spec, current: v.Current, next: v.Replacement}
+func (v *guestView) pair() *GuestPair {
+	return &GuestPair{DeclaredGuest: DeclaredGuest{v.Deployment, v.Spec.Name}, Spec: &v.Spec, Current: v.Current, Next: v.Replacement}
 }
 
 // backup returns nil if the contract declares no data.

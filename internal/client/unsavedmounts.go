@@ -49,15 +49,15 @@ func (c *Client) unsavedMounts(ctx context.Context, g DeclaredGuest) ([]string, 
 	if err != nil || !p.running() {
 		return nil, err
 	}
-	if compute.Unreachable(p.current) {
+	if compute.Unreachable(p.Current) {
 		return nil, ErrGuestUnreachable
 	}
-	conn, err := c.Dial(ctx, DirectGuest{ComputeContract: p.current})
+	conn, err := c.Dial(ctx, DirectGuest{ComputeContract: p.Current})
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close() //nolint:errcheck // the result is known
-	return conn.UnsavedMounts(ctx, p.spec.Data.Paths)
+	return conn.UnsavedMounts(ctx, p.Spec.Data.Paths)
 }
 
 // nameUserMounts lists the paths that do not belong to the guest's system. They come from the guest, so it also omits invalid ones.
@@ -76,7 +76,7 @@ func nameUserMounts(paths []string) string {
 }
 
 // confirmReplacement is like confirm, for a change that replaces a running guest. Its warning also appears if nobody is asked.
-func (o *DataOptions) confirmReplacement(ctx context.Context, p *guestPair, format string, args ...any) error {
+func (o *DataOptions) confirmReplacement(ctx context.Context, p *GuestPair, format string, args ...any) error {
 	o.Contracts.WarnOfUnsavedMounts(ctx, p.Deployment, []string{p.Contract}, o.Warn)
 	return o.confirm(ctx, format, args...)
 }
