@@ -63,7 +63,7 @@ func (c *Client) checkAccount(ctx context.Context, guest *v1alpha1.ComputeContra
 		"see kubectl infra status, and try again later", repo)
 }
 
-// moveUnderWay reports whether a contract has a replacement, other than one that cannot get a guest until an outage has ended.
-func (p *GuestPair) moveUnderWay() bool {
+// MoveUnderWay reports whether a contract has a replacement, other than one that cannot get a guest until an outage has ended.
+func (p *GuestPair) MoveUnderWay() bool {
 	return p.Next != nil && (view.GuestExists(p.Next) || recordsObstacle(p.Next) == "")
 }

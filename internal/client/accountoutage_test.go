@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -155,7 +156,7 @@ func TestMoveThatWaitsForThePDSBlocksNoUpdate(t *testing.T) {
 	w.Deployment.Status.Replacements = []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: "next", UID: "next"}}
 	w.Next.Status.Receipt = nil
 	w.Next.Status.Conditions = client.Failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
-	guest, err := w.client.CheckUpdate(t.Context(), w.DeclaredGuest)
+	guest, err := projects.CheckUpdate(t.Context(), w.client, w.DeclaredGuest)
 	require.NoError(t, err)
 	require.Equal(t, w.Current.UID, guest.UID)
 }

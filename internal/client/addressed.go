@@ -19,7 +19,7 @@ func (c *Client) Addressed(ctx context.Context, ref GuestRef, forLog bool) (Gues
 	if !declared || len(g.Deployment.Status.Replacements) == 0 {
 		return ref, ""
 	}
-	p, err := c.pair(ctx, g)
+	p, err := c.Pair(ctx, g)
 	if err != nil || p.Next == nil || p.Current == nil { // The command itself reports what cannot be read.
 		return ref, ""
 	}

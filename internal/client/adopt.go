@@ -79,7 +79,7 @@ func (c *Client) Adopt(ctx context.Context, contracts *Client, t Target, contrac
 
 // withdrawForOrphan stages a contract whose request only waits because its backups name an orphan.
 func (c *Client) withdrawForOrphan(ctx context.Context, contracts *Client, g DeclaredGuest) (bool, error) {
-	p, err := contracts.pair(ctx, g)
+	p, err := contracts.Pair(ctx, g)
 	if err != nil || p.Current == nil {
 		return false, err
 	}
@@ -93,7 +93,7 @@ func (c *Client) withdrawForOrphan(ctx context.Context, contracts *Client, g Dec
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	err = poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+	err = Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		d, err := c.Deployment(ctx, g.Deployment.Target)
 		return err == nil && !slices.ContainsFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == g.Contract }), err
 	})
@@ -140,7 +140,7 @@ func requestedFor(d *Deployment, contract string, g UnmanagedGuest) bool {
 func awaitAdopted(ctx context.Context, c *Client, t Target, contract, award string, timeout time.Duration) error {
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := poll(waiting, 250*time.Millisecond, func(ctx context.Context) (bool, error) {
+	err := Poll(waiting, 250*time.Millisecond, func(ctx context.Context) (bool, error) {
 		d, err := c.Deployment(ctx, t)
 		if err != nil {
 			return false, err

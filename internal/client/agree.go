@@ -47,7 +47,7 @@ func (c *Client) Agreement(ctx context.Context, g DeclaredGuest) (*Agreement, er
 	case a.Backup == nil:
 		return a, nil
 	}
-	p, err := c.pair(ctx, g)
+	p, err := c.Pair(ctx, g)
 	if err == nil && p.Current != nil {
 		a.ApprovedData = p.Current.Spec.Data
 	}

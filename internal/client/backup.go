@@ -30,7 +30,7 @@ type BackupList struct {
 
 // Backups lists the backups of a contract. The receiver must be the client that serves ComputeContracts.
 func (c *Client) Backups(ctx context.Context, g DeclaredGuest) (*BackupList, error) {
-	p, err := c.declaredPair(ctx, g)
+	p, err := c.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
@@ -40,8 +40,8 @@ func (c *Client) Backups(ctx context.Context, g DeclaredGuest) (*BackupList, err
 			return nil, err
 		}
 	}
-	list.Problem = g.remembered().FinalBackupFailure
-	if !p.running() {
+	list.Problem = g.Remembered().FinalBackupFailure
+	if !p.Running() {
 		list.Problem = cmp.Or(list.Problem, "the contract has no guest, so the list shows only the backups that the deployment's status remembers")
 	} else if c := dataProblem(p.Current.Status.Conditions); c != nil {
 		list.Problem = c.Message
@@ -60,11 +60,11 @@ type BackupAccess struct {
 // Backup asks for a manual backup. If claim is true, the guest first becomes the owner of the
 // contract's repository. Backup returns nil if it does not wait.
 func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *DataOptions) (*v1alpha1.Backup, error) {
-	p, err := o.Contracts.declaredPair(ctx, g)
+	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkBackup(); err != nil {
+	if err := p.CheckBackup(); err != nil {
 		return nil, err
 	}
 	key, token, uid := v1alpha1.AnnotationBackup, rand.Text(), p.Current.UID
@@ -78,7 +78,7 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 	if err := o.allowDrop(ctx, p, token); err != nil {
 		return nil, err
 	}
-	if err := o.instruct(ctx, p.Current, key, token); err != nil || !o.Wait || o.isDryRun() {
+	if err := o.instruct(ctx, p.Current, key, token); err != nil || !o.Wait || o.IsDryRun() {
 		return nil, err
 	}
 	p, err = c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
@@ -95,14 +95,14 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 		if transfer, ok := transferOf(p.Current); ok {
 			return transfer, nil
 		}
-		return Progress{Step: "Waiting for the backup to start"}, p.checkBackup()
+		return Progress{Step: "Waiting for the backup to start"}, p.CheckBackup()
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the backup of %s is not complete: %w", g, err)
 	}
 	data := compute.Data(p.Current)
 	if full := compute.LastFullBackup(data.Backups, p.Current.Spec.Data, time.Now()); full != nil {
-		o.Warn(fmt.Sprintf("%s; to get the data back, run: kubectl infra restore %s --from %s", full, g.args(), view.ShortID(full.ID)))
+		o.Warn(fmt.Sprintf("%s; to get the data back, run: kubectl infra restore %s --from %s", full, g.Args(), view.ShortID(full.ID)))
 	}
 	backup := find.First(data.Backups, func(b v1alpha1.Backup) bool { return b.ID == data.LastRequest.BackupID })
 	backup.ID = data.LastRequest.BackupID
@@ -131,13 +131,13 @@ func (o *DataOptions) allowDrop(ctx context.Context, p *GuestPair, token string)
 	return o.instruct(ctx, p.Current, annotation.DropDamagedBackups, token)
 }
 
-// checkBackup returns an error if the contract's guest cannot take a manual backup now.
-func (p *GuestPair) checkBackup() error {
+// CheckBackup returns an error if the contract's guest cannot take a manual backup now.
+func (p *GuestPair) CheckBackup() error {
 	if err := p.requireData(); err != nil {
 		return err
 	}
 	switch {
-	case !p.running():
+	case !p.Running():
 		if err := p.endedError(); err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func (p *GuestPair) checkBackup() error {
 		}
 		return fmt.Errorf("%s has no running guest: see kubectl infra tree %s", p, p.Deployment.Arg())
 	case p.Current.Spec.DataRole == v1alpha1.DataFenced:
-		return fmt.Errorf("%s is moving to a new guest: wait for the move, or run kubectl infra move %s --abort", p, p.args())
+		return fmt.Errorf("%s is moving to a new guest: wait for the move, or run kubectl infra move %s --abort", p, p.Args())
 	case p.Current.Spec.Data == nil && meta.IsStatusConditionFalse(p.Deployment.Status.Conditions, v1alpha1.ConditionSecretsAgreed):
 		return errors.New(p.Deployment.ConditionMessage(v1alpha1.ConditionSecretsAgreed))
 	}

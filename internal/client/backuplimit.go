@@ -30,8 +30,8 @@ func raiseLimit(data *v1alpha1.ContractData, bytes int64) {
 	}
 }
 
-// setBackupLimit changes data.maxSize without a new guest, and waits until the next backup has that limit.
-func (c *Client) setBackupLimit(ctx context.Context, g DeclaredGuest, limit *resource.Quantity, o *DataOptions) (*DataResult, error) {
+// SetBackupLimit changes data.maxSize without a new guest, and waits until the next backup has that limit.
+func (c *Client) SetBackupLimit(ctx context.Context, g DeclaredGuest, limit *resource.Quantity, o *DataOptions) (*DataResult, error) {
 	edited := g.Deployment.Declared(g.Contract).DeepCopy()
 	edited.Data.MaxSize = limit
 	result, err := c.editContract(ctx, g, edited, o)
@@ -40,7 +40,7 @@ func (c *Client) setBackupLimit(ctx context.Context, g DeclaredGuest, limit *res
 	}
 	return result, c.awaitResult(ctx, g.Contract, result, o, func(p *GuestPair) (Progress, error) {
 		switch d := p.Deployment; {
-		case !p.running() || p.Current.Spec.Data.SizeLimit() == edited.Data.SizeLimit():
+		case !p.Running() || p.Current.Spec.Data.SizeLimit() == edited.Data.SizeLimit():
 			return Progress{ready: true}, nil
 		case d.Status.ObservedGeneration < d.Meta.Generation:
 			return Progress{Step: "Waiting for the controller"}, nil

@@ -26,7 +26,7 @@ func changedPorts(g DeclaredGuest, old, next *v1alpha1.ComputeContract) string {
 		return ""
 	}
 	return fmt.Sprintf("the host has chosen new addresses: %s. For a port that stays the same, run: kubectl infra expose %s PORT --tcp --public",
-		printable.Line(strings.Join(changes, ", and ")), g.args())
+		printable.Line(strings.Join(changes, ", and ")), g.Args())
 }
 
 func endpointOf(cc *v1alpha1.ComputeContract, name string) string {

@@ -61,7 +61,7 @@ func TemporaryDeployment(guest *GuestOptions, ttl time.Duration) *v1alpha1.Ephem
 // DeleteTemporary deletes a temporary deployment, which releases its guest. If retryOutage is true,
 // it retries during an outage until ctx is canceled.
 func (c *Client) DeleteTemporary(ctx context.Context, name string, retryOutage bool) (err error) {
-	_ = poll(ctx, time.Second, func(ctx context.Context) (bool, error) {
+	_ = Poll(ctx, time.Second, func(ctx context.Context) (bool, error) {
 		// The server warns that the deletion ends a guest. Hide that warning, because ending the
 		// guest is the purpose of this request.
 		err = c.API.RESTClient().Delete().Resource("ephemeralinfras").Name(name).WarningHandler(rest.NoWarnings{}).Do(ctx).Error()

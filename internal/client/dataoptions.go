@@ -9,8 +9,8 @@ import (
 
 // DataOptions contains the options that the operations on a guest's data share.
 type DataOptions struct {
-	// ignoreChecks ends the wait for a new guest as soon as it has taken over.
-	ignoreChecks bool
+	// IgnoreChecks ends the wait for a new guest as soon as it has taken over.
+	IgnoreChecks bool
 	// Contracts is the client for the cluster that serves ComputeContracts.
 	Contracts *Client
 	// DryRun is "client" or "server" for a dry run, as in kubectl. Any other value saves the change.
@@ -32,11 +32,11 @@ type DataOptions struct {
 	Ask func(consequences string) bool
 }
 
-func (o *DataOptions) isDryRun() bool { return o.DryRun == "client" || o.DryRun == "server" }
+func (o *DataOptions) IsDryRun() bool { return o.DryRun == "client" || o.DryRun == "server" }
 
 // confirm calls Confirm unless the operation is a dry run.
 func (o *DataOptions) confirm(ctx context.Context, format string, args ...any) error {
-	if o.isDryRun() {
+	if o.IsDryRun() {
 		return nil
 	}
 	return o.Confirm(ctx, fmt.Sprintf(format, args...))
@@ -45,7 +45,7 @@ func (o *DataOptions) confirm(ctx context.Context, format string, args ...any) e
 // instruct sets an annotation that instructs the controllers. An empty value removes the annotation.
 // A dry run sends nothing.
 func (o *DataOptions) instruct(ctx context.Context, cc *v1alpha1.ComputeContract, annotation, value string) error {
-	if o.isDryRun() {
+	if o.IsDryRun() {
 		return nil
 	}
 	return o.Contracts.Recovery().Instruct(ctx, cc.Name, annotation, value)

@@ -27,10 +27,10 @@ func blocked(message string) Progress {
 	return Progress{Obstacle: printable.Line(message), blocked: true}
 }
 
-// poll calls a function until it returns true or an error, or until ctx ends. The function's context
+// Poll calls a function until it returns true or an error, or until ctx ends. The function's context
 // has no deadline. Otherwise client-go's rate limiter would fail a request shortly before the
 // deadline, and the caller could not recognize that error as a timeout.
-func poll(ctx context.Context, interval time.Duration, done wait.ConditionWithContextFunc) error {
+func Poll(ctx context.Context, interval time.Duration, done wait.ConditionWithContextFunc) error {
 	requests, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
@@ -45,9 +45,9 @@ func poll(ctx context.Context, interval time.Duration, done wait.ConditionWithCo
 func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, check func(*GuestPair) (Progress, error)) (p *GuestPair, err error) {
 	var last Progress
 	var since time.Time
-	err = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+	err = Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
 		var now Progress
-		read, err := c.cachedPair(ctx, g, o.Contracts)
+		read, err := c.CachedPair(ctx, g, o.Contracts)
 		switch {
 		case ctx.Err() != nil:
 			return false, ctx.Err()
@@ -78,8 +78,8 @@ func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, ch
 	return p, err
 }
 
-// cachedPair reads the deployment from the server's cache, so that polling sends no request to the PDS.
-func (c *Client) cachedPair(ctx context.Context, g DeclaredGuest, contracts *Client) (*GuestPair, error) {
+// CachedPair reads the deployment from the server's cache, so that polling sends no request to the PDS.
+func (c *Client) CachedPair(ctx context.Context, g DeclaredGuest, contracts *Client) (*GuestPair, error) {
 	d := g.Deployment
 	obj := d.Kind.New()
 	err := c.read(d.Kind).Name(d.Name).Param("resourceVersion", "0").Do(ctx).Into(obj)
@@ -92,7 +92,7 @@ func (c *Client) cachedPair(ctx context.Context, g DeclaredGuest, contracts *Cli
 	if g.Deployment = view.AsDeployment(obj); g.Deployment.Meta.UID != d.Meta.UID {
 		return nil, fmt.Errorf("%s was deleted and created again", d.Describe())
 	}
-	return contracts.pair(ctx, g)
+	return contracts.Pair(ctx, g)
 }
 
 // transferOf describes the transfer that is running for a guest. The boolean is false if there is none.
@@ -119,10 +119,10 @@ func (g DeclaredGuest) unavailable(cc *v1alpha1.ComputeContract) error {
 	case compute.Stopped(cc) && compute.Reason(cc, v1alpha1.ConditionGuestStopped) == v1alpha1.ReasonSuspended:
 		return fmt.Errorf("only a running guest can be backed up: %w", StoppedError(cc))
 	case compute.Stopped(cc):
-		return fmt.Errorf("only a running guest can be backed up, so run `kubectl infra start %s` first: the guest is stopped", g.args())
+		return fmt.Errorf("only a running guest can be backed up, so run `kubectl infra start %s` first: the guest is stopped", g.Args())
 	case compute.Unreachable(cc):
 		return fmt.Errorf("the guest does not answer SSH, so it cannot be backed up: run `kubectl infra restart %s`; to give up the changes "+
-			"since the last backup, run `kubectl infra stage %[1]s --skip-backup`, and request the contract again", g.args())
+			"since the last backup, run `kubectl infra stage %[1]s --skip-backup`, and request the contract again", g.Args())
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func biddingOf(cc *v1alpha1.ComputeContract) Progress {
 func replacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (Progress, error) {
 	d := p.Deployment
 	switch {
-	case !p.wantsGuest():
+	case !p.WantsGuest():
 		return Progress{}, fmt.Errorf("%s was staged, released or deleted in the meantime", p)
 	case d.Status.ObservedGeneration < d.Meta.Generation:
 		return Progress{Step: "Waiting for the controller"}, nil
@@ -188,7 +188,7 @@ func replacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 		return blocked(p.Deployment.MoveProblem(p.Contract)), nil
 	case p.Next != nil:
 		return handoverOf(p)
-	case p.running() && wanted(p.Current):
+	case p.Running() && wanted(p.Current):
 		return p.progressOfSuccessor()
 	case p.Current != nil && !p.Current.Spec.Release && (p.Current.Status.HeldAt == nil || p.Current.Spec.Data != nil && !compute.Claimed(p.Current)):
 		return startOf(p.Current) // The contract has no old guest.
@@ -213,7 +213,7 @@ func replacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 
 // progressOfSuccessor describes a new guest that has taken over. It may not work yet if the old guest has ended first.
 func (p *GuestPair) progressOfSuccessor() (Progress, error) {
-	if p.remembered().Previous == nil {
+	if p.Remembered().Previous == nil {
 		return Progress{ready: true}, nil
 	}
 	start, err := startOf(p.Current)
@@ -232,7 +232,7 @@ func handoverOf(p *GuestPair) (Progress, error) {
 	if start.ready {
 		return Progress{Step: "Switching to the new guest"}, nil
 	}
-	if p.Next.Spec.DataRole != v1alpha1.DataStandby || !p.running() {
+	if p.Next.Spec.DataRole != v1alpha1.DataStandby || !p.Running() {
 		return start, nil
 	}
 	return p.progressOfOldGuest(start), nil

@@ -134,11 +134,11 @@ func ManifestOf(d *Deployment) any {
 func TestMoveThatWaitsForThePDSIsNotUnderWay(t *testing.T) {
 	p := MovingPair()
 	p.Next.Status.Conditions = Failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
-	require.True(t, p.moveUnderWay(), "the new guest exists")
+	require.True(t, p.MoveUnderWay(), "the new guest exists")
 	p.Next.Status.Receipt = nil
-	require.False(t, p.moveUnderWay())
+	require.False(t, p.MoveUnderWay())
 	p.Next.Status.Conditions = nil
-	require.True(t, p.moveUnderWay())
+	require.True(t, p.MoveUnderWay())
 }
 
 // The rate limiter refuses every request of a poll. The poll must end with its timeout.

@@ -55,7 +55,7 @@ func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) (obsta
 			continue
 		}
 		g, warned := DeclaredGuest{x.Deployment, r.Contract}, ""
-		err := poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+		err := Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 			cc, err := o.Contracts.ComputeContract(ctx, r.ComputeContract)
 			if err != nil || cc.UID != r.UID {
 				return true, err

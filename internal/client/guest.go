@@ -146,8 +146,8 @@ func StoppedError(cc *v1alpha1.ComputeContract) error {
 	return nil
 }
 
-// args returns the arguments that name the guest in a command.
-func (g DeclaredGuest) args() string { return g.Deployment.Arg() + " " + g.Contract }
+// Args returns the arguments that name the guest in a command.
+func (g DeclaredGuest) Args() string { return g.Deployment.Arg() + " " + g.Contract }
 
 // Repository returns the path of the contract's repository, relative to its backup location.
 func (g DeclaredGuest) Repository() string {

@@ -19,8 +19,8 @@ type GuestPair struct {
 	Current, Next *v1alpha1.ComputeContract
 }
 
-// pair reads the ComputeContracts of a contract. The receiver must be the client that serves them.
-func (c *Client) pair(ctx context.Context, g DeclaredGuest) (p *GuestPair, err error) {
+// Pair reads the ComputeContracts of a contract. The receiver must be the client that serves them.
+func (c *Client) Pair(ctx context.Context, g DeclaredGuest) (p *GuestPair, err error) {
 	read := func(requests []v1alpha1.ContractRequest, superseded bool) (*v1alpha1.ComputeContract, error) {
 		r := find.First(requests, func(r v1alpha1.ContractRequest) bool {
 			return r.Contract == g.Contract && (superseded || !r.Superseded)
@@ -41,27 +41,27 @@ func (c *Client) pair(ctx context.Context, g DeclaredGuest) (p *GuestPair, err e
 	return p, err
 }
 
-// declaredPair is like pair, but fails if the deployment does not declare the contract.
-func (c *Client) declaredPair(ctx context.Context, g DeclaredGuest) (*GuestPair, error) {
+// DeclaredPair is like pair, but fails if the deployment does not declare the contract.
+func (c *Client) DeclaredPair(ctx context.Context, g DeclaredGuest) (*GuestPair, error) {
 	if g.Deployment.Declared(g.Contract) == nil {
 		return nil, NoSuchContract(g.Deployment, fmt.Sprintf("%q", g.Contract))
 	}
-	return c.pair(ctx, g)
+	return c.Pair(ctx, g)
 }
 
-// running reports whether the contract has a guest that is not ending.
-func (p *GuestPair) running() bool {
+// Running reports whether the contract has a guest that is not ending.
+func (p *GuestPair) Running() bool {
 	return p.Current != nil && p.Current.Status.Phase == v1alpha1.ComputeHeld && !p.Current.Spec.Release
 }
 
-// wantsGuest reports whether the contract has a guest, or gets one without a further request.
-func (p *GuestPair) wantsGuest() bool {
+// WantsGuest reports whether the contract has a guest, or gets one without a further request.
+func (p *GuestPair) WantsGuest() bool {
 	return p.Spec != nil && p.Spec.State == v1alpha1.ContractRequested && p.Deployment.Meta.DeletionTimestamp == nil &&
 		p.Deployment.PhaseOf(p.Contract) != v1alpha1.ContractPhaseReleased && !view.HasEnded(p.Deployment)
 }
 
-// remembered returns what the deployment's status remembers of the contract's backups.
-func (g DeclaredGuest) remembered() v1alpha1.ContractDataStatus {
+// Remembered returns what the deployment's status remembers of the contract's backups.
+func (g DeclaredGuest) Remembered() v1alpha1.ContractDataStatus {
 	return find.First(g.Deployment.Status.Data, func(s v1alpha1.ContractDataStatus) bool { return s.Contract == g.Contract })
 }
 
@@ -72,5 +72,5 @@ func (p *GuestPair) backups() []v1alpha1.Backup {
 			return data.Backups
 		}
 	}
-	return p.remembered().Backups
+	return p.Remembered().Backups
 }

@@ -84,7 +84,7 @@ func (c *Client) DeleteKeptDisk(ctx context.Context, name string, timeout time.D
 	}
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err = poll(waiting, rebuildPollInterval, func(ctx context.Context) (bool, error) {
+	err = Poll(waiting, rebuildPollInterval, func(ctx context.Context) (bool, error) {
 		disks, err := c.HostedDisks(ctx)
 		return !slices.ContainsFunc(disks, isDisk(name)), err
 	})

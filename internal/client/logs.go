@@ -46,7 +46,7 @@ func (c *Client) StoredLog(ctx context.Context, name string) (io.ReadCloser, err
 func (c *Client) AwaitStoredLog(ctx context.Context, name string) ([]byte, error) {
 	waiting, cancel := context.WithTimeout(ctx, storedLogTimeout)
 	defer cancel()
-	err := poll(waiting, contractPollInterval, func(ctx context.Context) (bool, error) {
+	err := Poll(waiting, ContractPollInterval, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		return err == nil && !LogInGuest(cc), err
 	})

@@ -32,11 +32,11 @@ func (c *Client) PreparingGuest(ctx context.Context, contracts *Client, ref Gues
 		if wait && g.Deployment.AwaitsGuest(g.Contract) {
 			waiting(g)
 		}
-		err = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+		err = Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
 			var p *GuestPair
 			d, err := c.Deployment(ctx, g.Deployment.Target)
 			if err == nil {
-				p, err = contracts.pair(ctx, DeclaredGuest{Deployment: d, Contract: g.Contract})
+				p, err = contracts.Pair(ctx, DeclaredGuest{Deployment: d, Contract: g.Contract})
 			}
 			if wait && IsOutage(err) {
 				return false, nil

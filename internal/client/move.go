@@ -27,7 +27,7 @@ func (p *GuestPair) requireReplace() error {
 
 // checkHandover returns an error if the contract's data cannot be passed to a new guest now.
 func (p *GuestPair) checkHandover() error {
-	if err := p.requireData(); err != nil || !p.running() {
+	if err := p.requireData(); err != nil || !p.Running() {
 		return err
 	}
 	if err := p.unavailable(p.Current); err != nil {
@@ -50,18 +50,18 @@ func (p *GuestPair) unchecked() string {
 // Move replaces a contract's guest with a guest at the host that has the given DID. It makes that
 // host the contract's only bidder.
 func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *DataOptions) (*DataResult, error) {
-	p, err := o.Contracts.declaredPair(ctx, g)
+	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
-	there := p.running() && p.Current.Status.Winner == host
+	there := p.Running() && p.Current.Status.Winner == host
 	switch err := p.requireReplace(); {
 	case err != nil:
 		return nil, err
 	case slices.Contains(p.Spec.DenyBidderDIDs, host):
 		return nil, fmt.Errorf("%s excludes the host %s, so nothing was changed: remove the host from denyBidderDids first", g, host)
 	case there && p.Next != nil:
-		return nil, fmt.Errorf("the old guest of %s runs at that host, but a move is in progress: to cancel it, run kubectl infra move %s --abort", g, g.args())
+		return nil, fmt.Errorf("the old guest of %s runs at that host, but a move is in progress: to cancel it, run kubectl infra move %s --abort", g, g.Args())
 	case there && (len(p.Spec.BidderDIDs) == 0 || slices.Contains(p.Spec.BidderDIDs, host)):
 		return &DataResult{Deployment: g.Deployment, Completed: true}, nil
 	}
@@ -104,7 +104,7 @@ func (p *GuestPair) confirmMove(ctx context.Context, host string, o *DataOptions
 		}
 		fate = "Only the data in " + p.paths() + " is moved, and the user data runs again."
 	}
-	if !p.running() {
+	if !p.Running() {
 		return nil
 	}
 	if p.Spec.Data == nil {
@@ -115,22 +115,22 @@ func (p *GuestPair) confirmMove(ctx context.Context, host string, o *DataOptions
 
 // awaitReplacement is like awaitResult, for an edit that requires a new guest.
 func (c *Client) awaitReplacement(ctx context.Context, p *GuestPair, result *DataResult, o *DataOptions, check func(*GuestPair) (Progress, error)) error {
-	if !p.wantsGuest() {
-		advice := "kubectl infra request " + p.args()
+	if !p.WantsGuest() {
+		advice := "kubectl infra request " + p.Args()
 		if EndedError(p.Deployment, p.Contract) != nil {
 			advice = p.replaceAdvice()
 		}
 		o.Warn(fmt.Sprintf("%s has no guest, so the change applies to its next guest; to get one, run: %s", p, advice))
 		return nil
 	}
-	if p.running() && p.Current.Annotations[v1alpha1.AnnotationAbortedMove] != "" { // An aborted move restarts only on request.
+	if p.Running() && p.Current.Annotations[v1alpha1.AnnotationAbortedMove] != "" { // An aborted move restarts only on request.
 		if err := o.instruct(ctx, p.Current, v1alpha1.AnnotationAbortedMove, ""); err != nil {
 			return err
 		}
 	}
 	// The instructions require a replacement, so the command waits for one in any case.
 	s, following := &steering{DataOptions: o}, *o
-	if p.running() {
+	if p.Running() {
 		following.Wait = o.Wait || o.StopFirst || o.Force
 	}
 	var serving *v1alpha1.ComputeContract
@@ -151,13 +151,13 @@ func (c *Client) awaitReplacement(ctx context.Context, p *GuestPair, result *Dat
 		return err
 	}
 	return fmt.Errorf("%w\nThe change of the contract is saved, and the controllers keep trying.\n"+
-		"  To follow it: kubectl infra tree %s\n  To cancel it: kubectl infra move %s --abort", err, p.Deployment.Arg(), p.args())
+		"  To follow it: kubectl infra tree %s\n  To cancel it: kubectl infra move %s --abort", err, p.Deployment.Arg(), p.Args())
 }
 
 // awaitResult waits until an edit has taken effect, if the options ask for that. It records the
 // outcome in the result.
 func (c *Client) awaitResult(ctx context.Context, contract string, result *DataResult, o *DataOptions, check func(*GuestPair) (Progress, error)) error {
-	if !o.Wait || o.isDryRun() {
+	if !o.Wait || o.IsDryRun() {
 		return nil
 	}
 	last, err := c.follow(ctx, DeclaredGuest{result.Deployment, contract}, o, check)
@@ -170,21 +170,21 @@ func (c *Client) awaitResult(ctx context.Context, contract string, result *DataR
 // AbortMove cancels the replacement of a contract's guest, and lets the old guest continue. It
 // reverts the fields that caused the replacement to the values with which the old guest was requested.
 func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions) (*DataResult, error) {
-	p, err := o.Contracts.declaredPair(ctx, g)
+	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
-	if p.remembered().Previous != nil && p.Spec.Data != nil {
+	if p.Remembered().Previous != nil && p.Spec.Data != nil {
 		return c.returnToPrevious(ctx, p, o)
 	}
-	if !p.running() {
+	if !p.Running() {
 		return nil, fmt.Errorf("%s has no old guest that could continue, so nothing was changed: see kubectl infra tree %s", g, g.Deployment.Arg())
 	}
 	edited, fields := p.reverted()
 	// The entry outlives a ComputeContract that was deleted by hand.
 	next := find.First(g.Deployment.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == g.Contract && !r.Superseded })
 	if next.UID == "" && len(fields) == 0 {
-		return nil, fmt.Errorf("no move of %s is in progress; to return after a completed move, run kubectl infra move %s --to HOST", g, g.args())
+		return nil, fmt.Errorf("no move of %s is in progress; to return after a completed move, run kubectl infra move %s --to HOST", g, g.Args())
 	}
 	if p.Next != nil && p.Next.Spec.DataRole != v1alpha1.DataStandby {
 		o.Warn("the old guest continues with its own data, so everything that was written in the new guest is lost, unless a backup contains it")
@@ -233,7 +233,7 @@ func (o *DataOptions) warnReverted(fields []string) {
 func abortOf(p, before *GuestPair) (Progress, error) {
 	old := p.Current
 	switch d := p.Deployment; {
-	case !p.running() || old.UID != before.Current.UID:
+	case !p.Running() || old.UID != before.Current.UID:
 		return Progress{}, fmt.Errorf("the old guest ended before the move was aborted: see kubectl infra tree %s", d.Arg())
 	case d.Status.ObservedGeneration < d.Meta.Generation:
 		return Progress{Step: "Waiting for the controller"}, nil
@@ -309,7 +309,7 @@ func revert[T any](changed *[]string, name string, field *T, value T) {
 
 // withOutage replaces the progress of a replacement if that waits for the PDS.
 func (p *GuestPair) withOutage(progress Progress) Progress {
-	if progress.ready || progress.blocked || progress.Bytes > 0 || p.moveUnderWay() {
+	if progress.ready || progress.blocked || progress.Bytes > 0 || p.MoveUnderWay() {
 		return progress
 	}
 	if obstacle := recordsObstacle(cmp.Or(p.Next, p.Current)); obstacle != "" {

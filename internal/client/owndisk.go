@@ -20,7 +20,7 @@ func (c *Client) checkOwnDisk(ctx context.Context, contract *v1alpha1.Contract, 
 
 // dataToMove returns the size of the newest backup. It returns 0 if a new guest already has its place.
 func (p *GuestPair) dataToMove() int64 {
-	if known := p.remembered().Backups; len(known) > 0 && p.Next == nil {
+	if known := p.Remembered().Backups; len(known) > 0 && p.Next == nil {
 		return known[0].Size
 	}
 	return 0

@@ -57,7 +57,7 @@ func Restart(_ *Deployment, c *v1alpha1.Contract) map[string]string {
 func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.AwardPower, warn func(string)) error {
 	waiting := "no controller has responded; check that infra-controller is running"
 	var warned, outage string
-	err := poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+	err := Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		switch {
 		case apierrors.IsNotFound(err): // it may not have been created yet
@@ -112,7 +112,7 @@ func (c *Client) AwaitServices(ctx context.Context, name string) (warning string
 	ctx, cancel := context.WithTimeout(ctx, servicesTimeout)
 	defer cancel()
 	warning = "the state of the project's services is unknown: see kubectl infra status"
-	_ = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+	_ = Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		if err != nil {
 			return false, err
@@ -131,7 +131,7 @@ func (c *Client) AwaitServices(ctx context.Context, name string) (warning string
 // SkipStopBackup lets a guest stop without a backup. It waits until the ComputeContract has the request,
 // because the instruction applies only to that request.
 func (c *Client) SkipStopBackup(ctx context.Context, name string) error {
-	return poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+	return Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		switch {
 		case err != nil || !compute.DeclaresData(cc) || compute.Departing(cc):
@@ -152,8 +152,8 @@ func (c *Client) checkPowerChange(ctx context.Context, d *Deployment, edit Contr
 		if !restarts && state == "" {
 			continue
 		}
-		p, err := c.pair(ctx, DeclaredGuest{d, name})
-		if err != nil || !p.running() { // The edit does not require access to ComputeContracts.
+		p, err := c.Pair(ctx, DeclaredGuest{d, name})
+		if err != nil || !p.Running() { // The edit does not require access to ComputeContracts.
 			continue
 		}
 		stops := state == v1alpha1.PowerStopped

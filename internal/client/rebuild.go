@@ -135,7 +135,7 @@ func (c *Client) ReportLost(ctx context.Context, offer string, receipts []string
 // become available just as the placeholder is deleted. The deletion would then destroy the guests
 // in the ledger.
 func (c *Client) AwaitRebuild(ctx context.Context, name string, deadline time.Time) (deleted bool, err error) {
-	err = poll(ctx, rebuildPollInterval, func(ctx context.Context) (bool, error) {
+	err = Poll(ctx, rebuildPollInterval, func(ctx context.Context) (bool, error) {
 		d, err := c.hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err): // The bidder deleted it because the guest was released or is lost.

@@ -44,7 +44,7 @@ func (c *Client) RecoveryWarnings(ctx context.Context, g DeclaredGuest, contract
 	if !g.Deployment.HasData(g.Contract) || g.BackupRepository().Secret.Name != "" {
 		return nil
 	}
-	if p, err := c.cachedPair(ctx, g, contracts); err == nil && p.Current != nil && contracts.sharesDiskWithBackups(ctx, p.Current.Status.Winner) {
+	if p, err := c.CachedPair(ctx, g, contracts); err == nil && p.Current != nil && contracts.sharesDiskWithBackups(ctx, p.Current.Status.Winner) {
 		warnings = append(warnings, "the backups are on the same disk as the guest, so they would be lost together. "+
 			"Store them elsewhere: sudo infra-apiserver standalone setup --backups URL")
 	}

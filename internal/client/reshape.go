@@ -13,7 +13,7 @@ import (
 
 // Reshape saves an edit of a contract's size, host or ports, and waits for the new guest if it requires one.
 func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions) (*DataResult, error) {
-	p, err := o.Contracts.declaredPair(ctx, g)
+	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
@@ -23,7 +23,7 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 		return equality.Semantic.DeepEqual([]any{is.Resources, is.Ports, is.Image}, []any{edited.Resources, edited.Ports, edited.Image}) &&
 			(len(edited.BidderDIDs) == 0 || slices.Contains(edited.BidderDIDs, cc.Status.Winner)) && !compute.WrongPlatform(&wanted, cc)
 	}
-	if p.running() && !fits(p.Current) {
+	if p.Running() && !fits(p.Current) {
 		if err := cmp.Or(p.requireReplace(), p.checkHandover(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
@@ -39,7 +39,7 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 		return nil, err
 	}
 	return result, c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) {
-		if o.ignoreChecks && p.Next == nil && p.running() && fits(p.Current) {
+		if o.IgnoreChecks && p.Next == nil && p.Running() && fits(p.Current) {
 			return Progress{ready: true}, nil
 		}
 		return replacementOf(p, fits)

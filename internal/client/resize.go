@@ -30,15 +30,15 @@ func (g DeclaredGuest) Resized(size Size, warn func(string)) *v1alpha1.Contract 
 	case c.Data == nil:
 	case size.MaxBackupSize != nil:
 		c.Data.MaxSize = size.MaxBackupSize
-		if known := g.remembered().Backups; len(known) > 0 && known[0].Size > c.Data.SizeLimit() {
+		if known := g.Remembered().Backups; len(known) > 0 && known[0].Size > c.Data.SizeLimit() {
 			warn(fmt.Sprintf("--max-backup-size %s is less than the newest backup, which has %s, so backups will fail; to allow them, run: kubectl infra resize %s --max-backup-size %s",
-				c.Data.MaxSize, units.FormatSize(known[0].Size), g.args(), units.Bytes(compute.BackupLimitFor(known[0].Size))))
+				c.Data.MaxSize, units.FormatSize(known[0].Size), g.Args(), units.Bytes(compute.BackupLimitFor(known[0].Size))))
 		}
 	case limitFollowsDisk(c):
 		raiseLimit(c.Data, suitable)
 	case suitable > c.Data.SizeLimit():
 		warn(fmt.Sprintf("data.maxSize still limits the backups to %s; to raise it to twice the disk, run: kubectl infra resize %s --max-backup-size %s",
-			c.Data.MaxSize, g.args(), units.Bytes(suitable)))
+			c.Data.MaxSize, g.Args(), units.Bytes(suitable)))
 	}
 	if old := ptr.Deref(c.Resources, v1alpha1.ComputeResources{}); size.changesGuest() {
 		c.Resources = &v1alpha1.ComputeResources{CPU: cmp.Or(size.CPU, old.CPU), Memory: cmp.Or(size.Memory, old.Memory), Storage: cmp.Or(size.Storage, old.Storage)}
@@ -48,7 +48,7 @@ func (g DeclaredGuest) Resized(size Size, warn func(string)) *v1alpha1.Contract 
 
 // Resize replaces a contract's guest with one of another size. The guest stays if only data.maxSize changes.
 func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *DataOptions) (*DataResult, error) {
-	p, err := o.Contracts.declaredPair(ctx, g)
+	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err == nil && size.MaxBackupSize != nil {
 		err = g.requireData()
 	}
@@ -57,17 +57,17 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *Data
 	}
 	edited := g.Resized(size, o.Warn)
 	isSize := func(r *v1alpha1.ComputeResources) bool { return equality.Semantic.DeepEqual(r, edited.Resources) }
-	keepsGuest := !size.changesGuest() || p.running() && isSize(p.Spec.Resources) && isSize(p.Current.Spec.Resources)
+	keepsGuest := !size.changesGuest() || p.Running() && isSize(p.Spec.Resources) && isSize(p.Current.Spec.Resources)
 	fate := "The guest declares no data, so it loses all its files."
 	switch {
 	case keepsGuest && !equality.Semantic.DeepEqual(p.Spec.Data, edited.Data):
-		return c.setBackupLimit(ctx, g, edited.Data.MaxSize, o)
+		return c.SetBackupLimit(ctx, g, edited.Data.MaxSize, o)
 	case keepsGuest:
 		return &DataResult{Deployment: g.Deployment, Completed: true}, nil
-	case p.running() && p.Spec.Data != nil:
+	case p.Running() && p.Spec.Data != nil:
 		fate, err = "The guest loses all files outside "+p.paths()+".", p.checkHandover()
 	}
-	if p.running() {
+	if p.Running() {
 		if err := cmp.Or(err, p.requireReplace(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}

@@ -107,11 +107,11 @@ func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, hasContract bo
 	var repo BackupRepository
 	switch name, contract, _ := strings.Cut(r.Repository, "/"); {
 	case r.Source.Deployment != nil:
-		p, err := c.pair(ctx, r.Source)
+		p, err := c.Pair(ctx, r.Source)
 		if err != nil {
 			return nil, false, err
 		}
-		if listed = p.backups(); p.running() && len(listed) > 0 && len(listed) < v1alpha1.MaxListedBackups {
+		if listed = p.backups(); p.Running() && len(listed) > 0 && len(listed) < v1alpha1.MaxListedBackups {
 			return listed, true, nil
 		}
 		repo = r.Source.BackupRepository()
@@ -143,7 +143,7 @@ func (r *BackupRef) unknownLatest(text string) error {
 	name, _, _ := strings.Cut(r.Repository, "/")
 	switch {
 	case r.Source.Deployment != nil:
-		return fmt.Errorf("no backup is known for %q: take one with kubectl infra backup %s, or specify an ID", text, r.Source.args())
+		return fmt.Errorf("no backup is known for %q: take one with kubectl infra backup %s, or specify an ID", text, r.Source.Args())
 	case name == "":
 		return fmt.Errorf("%q names no guest: use NAME[/CONTRACT]@latest", text)
 	}
@@ -168,7 +168,7 @@ func (c *Client) backupSource(ctx context.Context, r *BackupRef, hasContract boo
 // Restore replaces a contract's guest with a guest that has the data of a backup. See FindBackup
 // for the forms of "from".
 func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *DataOptions) (*DataResult, error) {
-	p, err := o.Contracts.declaredPair(ctx, g)
+	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +186,7 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 	if !started {
 		edited.Data.From, edited.Data.RestoreToken = r.Value(), rand.Text()
 	}
-	if !started && p.running() && compute.Claimed(p.Current) {
+	if !started && p.Running() && compute.Claimed(p.Current) {
 		if err := o.Contracts.checkAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
@@ -218,11 +218,11 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 
 func (p *GuestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOptions) error {
 	if p.Spec.PowerState == v1alpha1.PowerStopped {
-		return fmt.Errorf("nothing was changed, because the new guest would be stopped too: run `kubectl infra start %s` first", p.args())
+		return fmt.Errorf("nothing was changed, because the new guest would be stopped too: run `kubectl infra start %s` first", p.Args())
 	}
 	if c := dataProblem(p.Current.Status.Conditions); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
 		return fmt.Errorf("the storage has no backups of %s, so nothing was changed: correct the location, "+
-			"or start over with the guest's present data by running kubectl infra backup %s --claim", p, p.args())
+			"or start over with the guest's present data by running kubectl infra backup %s --claim", p, p.Args())
 	}
 	data := "has the data of backup " + r.Value()
 	if r.None {
@@ -243,7 +243,7 @@ func (p *GuestPair) restores(r *BackupRef) bool {
 	if p.Current == nil || compute.Departing(p.Current) {
 		return false
 	}
-	spent := p.Next == nil && p.remembered().AppliedFrom == data.RestoreKey()
+	spent := p.Next == nil && p.Remembered().AppliedFrom == data.RestoreKey()
 	return !spent && !hasApplied(p.Current, data)
 }
 
@@ -273,7 +273,7 @@ func restoreOf(p *GuestPair, data *v1alpha1.ContractData) (Progress, error) {
 	if progress.ready {
 		return startOf(p.Current)
 	}
-	if err != nil || p.Next != nil || !p.running() || progress.Obstacle != "" || compute.Data(p.Current).Progress != nil || compute.Data(p.Current).PendingFrom == value {
+	if err != nil || p.Next != nil || !p.Running() || progress.Obstacle != "" || compute.Data(p.Current).Progress != nil || compute.Data(p.Current).PendingFrom == value {
 		return progress, err
 	}
 	// The controller has not found the backup yet.

@@ -68,7 +68,7 @@ func portWarnings(ctx context.Context, dial guestclient.PortDialer, g DeclaredGu
 	ctx, cancel := context.WithTimeout(ctx, routePortTimeout)
 	defer cancel()
 	var closed []v1alpha1.Route
-	_ = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+	_ = Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
 		if routes = closedRoutes(ctx, dial, routes); ctx.Err() == nil {
 			closed = routes
 		}

@@ -14,13 +14,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-func secretPath(ref v1alpha1.SecretReference) string {
+func SecretPath(ref v1alpha1.SecretReference) string {
 	return "/api/v1/namespaces/" + cmp.Or(ref.Namespace, metav1.NamespaceDefault) + "/secrets"
 }
 
 // Secret returns nil if the Secret does not exist.
 func (c *Client) Secret(ctx context.Context, ref v1alpha1.SecretReference) (secret *corev1.Secret, _ error) {
-	result := c.API.RESTClient().Get().AbsPath(secretPath(ref), ref.Name).Do(ctx)
+	result := c.API.RESTClient().Get().AbsPath(SecretPath(ref), ref.Name).Do(ctx)
 	if err := result.Error(); apierrors.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
@@ -37,7 +37,7 @@ func (c *Client) CreateSecret(ctx context.Context, secret *corev1.Secret, dryRun
 	if err != nil {
 		return err
 	}
-	request := c.API.RESTClient().Post().AbsPath(secretPath(v1alpha1.SecretReference{Namespace: secret.Namespace}))
+	request := c.API.RESTClient().Post().AbsPath(SecretPath(v1alpha1.SecretReference{Namespace: secret.Namespace}))
 	if dryRun {
 		request.Param("dryRun", metav1.DryRunAll)
 	}

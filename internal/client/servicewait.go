@@ -51,7 +51,7 @@ func (c *Client) AwaitService(ctx context.Context, g DeclaredGuest, o *DataOptio
 // AwaitGuestStart waits until a contract's first guest has its data and its Secret. It does not wait for checks.
 func (c *Client) AwaitGuestStart(ctx context.Context, g DeclaredGuest, o *DataOptions) (*Deployment, error) {
 	p, err := c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
-		if p.running() {
+		if p.Running() {
 			return Progress{ready: true}, nil
 		}
 		return replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })

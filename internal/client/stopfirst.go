@@ -33,7 +33,7 @@ type steering struct {
 
 // steer returns the given progress, unless the lack of a slot describes the move better.
 func (s *steering) steer(ctx context.Context, p *GuestPair, progress Progress) (Progress, error) {
-	if p.Next == nil || !p.running() || !compute.DeclaresData(p.Current) {
+	if p.Next == nil || !p.Running() || !compute.DeclaresData(p.Current) {
 		return progress, nil
 	}
 	helps := compute.MayFreeSlot(p.Current, p.Next)
@@ -63,7 +63,7 @@ func (s *steering) steer(ctx context.Context, p *GuestPair, progress Progress) (
 
 // offer describes a move whose host seems to be full. After a while, it asks whether to end the old guest first.
 func (s *steering) offer(p *GuestPair) Progress {
-	obstacle := fmt.Sprintf("no host has room for a second guest; if the host is full or the old guest holds a port, run `kubectl infra move %s --stop-first`", p.args())
+	obstacle := fmt.Sprintf("no host has room for a second guest; if the host is full or the old guest holds a port, run `kubectl infra move %s --stop-first`", p.Args())
 	s.fullSince = cmp.Or(s.fullSince, time.Now())
 	if time.Since(s.fullSince) < hostFullAfter {
 		return Progress{Obstacle: obstacle}
@@ -78,7 +78,7 @@ func (s *steering) offer(p *GuestPair) Progress {
 
 // checkStopFirst refuses the option StopFirst if the guest could not return, and otherwise warns of its risks.
 func (p *GuestPair) checkStopFirst(o *DataOptions) error {
-	if !o.StopFirst || !p.running() {
+	if !o.StopFirst || !p.Running() {
 		return nil
 	}
 	if err := p.requireData(); err != nil {
@@ -86,7 +86,7 @@ func (p *GuestPair) checkStopFirst(o *DataOptions) error {
 	}
 	if compute.Notice(p.Current) != nil {
 		return fmt.Errorf("--stop-first: the host has announced the end of %s and may not start another guest, so nothing was changed: "+
-			"run kubectl infra move %s --to HOST", p, p.args())
+			"run kubectl infra move %s --to HOST", p, p.Args())
 	}
 	o.Warn("if the host has no room for both guests, " + stopFirstRisks)
 	return nil
@@ -94,7 +94,7 @@ func (p *GuestPair) checkStopFirst(o *DataOptions) error {
 
 // ContinueMove applies the options StopFirst and Force to the move that an earlier edit has started.
 func (c *Client) ContinueMove(ctx context.Context, g DeclaredGuest, o *DataOptions) (*DataResult, error) {
-	p, err := o.Contracts.declaredPair(ctx, g)
+	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (c *Client) ContinueMove(ctx context.Context, g DeclaredGuest, o *DataOptio
 	}
 	result := &DataResult{Deployment: g.Deployment, Changed: true}
 	return result, c.awaitReplacement(ctx, p, result, o, func(now *GuestPair) (Progress, error) {
-		if now.running() && now.Current.UID == p.Current.UID && !now.moveIsDue() {
+		if now.Running() && now.Current.UID == p.Current.UID && !now.moveIsDue() {
 			return Progress{}, errReverted
 		}
 		return replacementOf(now, func(cc *v1alpha1.ComputeContract) bool { return cc.UID != p.Current.UID })
@@ -120,7 +120,7 @@ func (c *Client) ContinueMove(ctx context.Context, g DeclaredGuest, o *DataOptio
 }
 
 func (p *GuestPair) moveIsDue() bool {
-	if !p.running() || p.Spec == nil {
+	if !p.Running() || p.Spec == nil {
 		return false
 	}
 	_, fields := p.reverted()
@@ -130,7 +130,7 @@ func (p *GuestPair) moveIsDue() bool {
 // returnToPrevious aborts a move whose old guest has ended first. It requests such a guest again, with
 // the data of its last backup.
 func (c *Client) returnToPrevious(ctx context.Context, p *GuestPair, o *DataOptions) (*DataResult, error) {
-	previous, edited := p.remembered().Previous, p.Spec.DeepCopy()
+	previous, edited := p.Remembered().Previous, p.Spec.DeepCopy()
 	fields := slices.Concat(revertHosts(edited, previous), revertGuest(edited, previous))
 	if edited.Data.From != previous.Backup { // Otherwise an earlier command has started this abort.
 		edited.Data.From, edited.Data.RestoreToken = previous.Backup, rand.Text()

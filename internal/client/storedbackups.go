@@ -104,7 +104,7 @@ func (c *Client) StoredBackups(ctx context.Context, r BackupRepository) (*Backup
 	case r.Guest.Deployment.PhaseOf(r.Contract) == v1alpha1.ContractPhaseDeployed:
 		list.Problem = known.Problem
 	default:
-		list.Problem = r.Guest.remembered().FinalBackupFailure
+		list.Problem = r.Guest.Remembered().FinalBackupFailure
 	}
 	return list, nil
 }

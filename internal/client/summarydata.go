@@ -40,7 +40,7 @@ func (v *guestView) backup() *BackupSummary {
 	if b := p.backups(); len(b) > 1 || len(b) == 1 && (b[0].Kind != v1alpha1.BackupClaim || b[0].Size != 0) {
 		s.ID, s.Time, s.Inconsistent = b[0].ID, &b[0].Time, b[0].Inconsistent
 	}
-	if failure := p.remembered().FinalBackupFailure; failure != "" && !p.running() {
+	if failure := p.Remembered().FinalBackupFailure; failure != "" && !p.Running() {
 		s.Reason, s.Message = v1alpha1.ReasonFinalBackupFailed, failure
 	}
 	if c := v.Condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && dataProblem([]metav1.Condition{*c}) != nil {

@@ -87,7 +87,7 @@ func RemoveTCPRoute(d *Deployment, listen int32) {
 func (c *Client) AwaitPort(ctx context.Context, target Target, wanted v1alpha1.TCPRoute, timeout time.Duration) (route TCPRoute, status *v1alpha1.TCPRouteStatus, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+	err := Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
 		t, err := c.Routes(ctx)
 		if err != nil {
 			return false, err

@@ -45,8 +45,8 @@ func (c *Client) WarnOfUnsavedMounts(ctx context.Context, d *Deployment, contrac
 func (c *Client) unsavedMounts(ctx context.Context, g DeclaredGuest) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, unsavedMountsTimeout)
 	defer cancel()
-	p, err := c.declaredPair(ctx, g)
-	if err != nil || !p.running() {
+	p, err := c.DeclaredPair(ctx, g)
+	if err != nil || !p.Running() {
 		return nil, err
 	}
 	if compute.Unreachable(p.Current) {

@@ -161,12 +161,12 @@ func (c *Client) AwaitGuest(ctx context.Context, d *Deployment, contract string)
 	return c.awaitOne(ctx, d.Target, d.Meta.UID, Goal{contract: contract, guest: true})
 }
 
-// contractPollInterval is the interval between reads of a ComputeContract while waiting for it.
-const contractPollInterval = 250 * time.Millisecond
+// ContractPollInterval is the interval between reads of a ComputeContract while waiting for it.
+const ContractPollInterval = 250 * time.Millisecond
 
 // AwaitContract polls a ComputeContract until done returns true.
 func (c *Client) AwaitContract(ctx context.Context, name string, done func(*v1alpha1.ComputeContract) bool) (cc *v1alpha1.ComputeContract, err error) {
-	err = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
+	err = Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
 		if cc, err = c.ComputeContract(ctx, name); IsOutage(err) {
 			return false, nil
 		}

@@ -10,7 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -63,7 +63,7 @@ func (p *Plan) openSecret(ctx context.Context, item *recoverplan.Item, sealed []
 		}
 		p.warnf("the backup of %s is from an earlier release, and has no registry credentials: if the project needs them, deploy it again", item.Name)
 	}
-	secret := (&client.Project{SecretRef: recoverplan.WithNamespace(*item.Secret())}).SecretWith(opened.Data)
+	secret := (&projects.Project{SecretRef: recoverplan.WithNamespace(*item.Secret())}).SecretWith(opened.Data)
 	if !isProject {
 		delete(secret.Labels, view.LabelProject)
 	}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -139,7 +140,7 @@ type deployRun struct {
 
 	// project is nil if the revision does not come from local files. deployed is nil if the Secret has no revision.
 	project  *compose.Project
-	stored   *client.Project
+	stored   *projects.Project
 	deployed *compose.Bundle
 	// before is the Infra as the command has found it, or nil. An update can replace stored.Infra.
 	before *client.Deployment
@@ -148,7 +149,7 @@ type deployRun struct {
 	// transfers are those of the revision to deploy.
 	transfers project.Transfers
 
-	update *client.ProjectUpdate
+	update *projects.ProjectUpdate
 	// log receives the guest's output. With --quiet, heldLog keeps it for a failure.
 	log     *redact.Writer
 	heldLog bytes.Buffer
@@ -175,7 +176,7 @@ func (r *deployRun) run(ctx context.Context) error {
 	}
 	r.log.Add(compose.Values(r.update.Secret))
 	if p := r.project; p != nil {
-		r.update.Sources = client.Sources{Builds: p.Builds, Contexts: p.Contexts(), Pull: r.pull}
+		r.update.Sources = projects.Sources{Builds: p.Builds, Contexts: p.Contexts(), Pull: r.pull}
 		for i := range p.Builds {
 			r.log.Add(p.Builds[i].Secrets)
 		}
@@ -244,11 +245,11 @@ func (r *deployRun) connect(ctx context.Context) error {
 	defer r.factory.reportSlowServer()()
 	c, err := r.factory.client()
 	if err == nil {
-		r.stored, err = c.ReadProject(ctx, r.Name, namespace)
+		r.stored, err = projects.ReadProject(ctx, c, r.Name, namespace)
 	}
 	if r.dryRun == dryRunClient && !r.rollback && (client.IsOutage(err) || clientcmd.IsEmptyConfig(err)) {
 		r.warn("no server can be reached, so the result describes a new project")
-		r.stored = client.NewProject(r.Name, namespace)
+		r.stored = projects.NewProject(r.Name, namespace)
 		return nil
 	}
 	if err != nil {

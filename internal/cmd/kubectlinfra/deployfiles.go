@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
+	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
@@ -105,7 +106,7 @@ func (r *deployRun) checkFirstData(ctx context.Context, wanted *client.Deploymen
 	if r.sourceBytes > 0 {
 		r.steps.show("The project's data needs " + units.FormatSize(r.sourceBytes) + " of the guest's storage")
 	}
-	return client.CheckStorage(wanted.Declared(client.GuestContract), r.sourceBytes)
+	return projects.CheckStorage(wanted.Declared(client.GuestContract), r.sourceBytes)
 }
 
 // warnOfOmittedFiles names the data that a dry run leaves out.

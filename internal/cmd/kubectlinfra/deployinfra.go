@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -121,7 +122,7 @@ func (r *deployRun) preview(ctx context.Context, wanted *client.Deployment) (err
 		if err != nil {
 			return err
 		}
-		if err := r.client.WriteProjectSecret(ctx, r.stored, r.update.Secret, true); err != nil {
+		if err := projects.WriteProjectSecret(ctx, r.client, r.stored, r.update.Secret, true); err != nil {
 			return err
 		}
 		if r.stored.Infra != nil {

@@ -9,6 +9,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
+	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -24,7 +25,7 @@ import (
 const maxUpdateOutput = 32 << 20
 
 // newUpdate connects an update to the terminal.
-func (r *deployRun) newUpdate() *client.ProjectUpdate {
+func (r *deployRun) newUpdate() *projects.ProjectUpdate {
 	to := r.Err
 	if r.quiet {
 		to = &r.heldLog
@@ -33,7 +34,7 @@ func (r *deployRun) newUpdate() *client.ProjectUpdate {
 	if r.stored.Secret != nil {
 		r.log.Add(compose.Values(r.stored.Secret.Data))
 	}
-	return &client.ProjectUpdate{
+	return &projects.ProjectUpdate{
 		Client: r.client, Options: r.options, Project: r.stored, Connect: connectWithSSH(r.client, r.log),
 		Log: r.log, Review: r.review, AwaitFirstGuest: r.awaitFirstGuest, Complete: r.complete, Rollout: rollout.Rollout{Options: r.rollout},
 		Files: filecopy.Copy{Project: r.args(), User: copyingUser{r}},
@@ -55,7 +56,7 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 	} else if err = r.checkHosts(ctx, &wanted.Spec.Contracts[0]); err == nil {
 		d, err = r.update.Create(ctx, wanted)
 	}
-	if errors.Is(err, client.ErrSkipped) {
+	if errors.Is(err, projects.ErrSkipped) {
 		_, err = fmt.Fprintf(r.Out, "%s skipped: %v\n", wanted.Target, err)
 		return err
 	} else if err != nil {
@@ -113,7 +114,7 @@ func (r *deployRun) explain(ctx context.Context, err error) error {
 	if state == rollout.Reverting {
 		err = fmt.Errorf("the update has failed, and was not rolled back: %w", err)
 	}
-	if errors.Is(err, client.ErrDisconnected) && r.update.Rollout.Applied {
+	if errors.Is(err, projects.ErrDisconnected) && r.update.Rollout.Applied {
 		return fmt.Errorf("%w; %s", err, r.resumeAdvice())
 	} else if !answered {
 		return err
@@ -160,7 +161,7 @@ func (r *deployRun) explain(ctx context.Context, err error) error {
 
 // secretProblem returns the reason why the guest lacks the Secret, or nil if there is none.
 func (r *deployRun) secretProblem(ctx context.Context, d *client.Deployment) error {
-	problem, ref := r.client.SecretProblem(ctx, d, r.options.Contracts), r.stored.SecretRef
+	problem, ref := projects.SecretProblem(ctx, r.client, d, r.options.Contracts), r.stored.SecretRef
 	switch {
 	case problem == nil:
 		return nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/projects"
 )
 
 // sshStream is the input and the output of a command in a guest.
@@ -32,7 +33,7 @@ func (s *sshStream) Close() error {
 
 // connectWithSSH uses OpenSSH, so that the user's settings for reaching a host apply. The errors of ssh and of the
 // command go to messages.
-func connectWithSSH(c *client.Client, messages io.Writer) client.Connect {
+func connectWithSSH(c *client.Client, messages io.Writer) projects.Connect {
 	return func(ctx context.Context, g client.GuestRef, command string) (io.ReadWriteCloser, error) {
 		in, input, err := os.Pipe() // With any other reader, the exit of ssh would wait for more input.
 		if err != nil {

@@ -1,4 +1,4 @@
-package client
+package projects
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -15,14 +16,14 @@ import (
 )
 
 // updateInPlace runs the rollout, and waits until the guest's status shows its result.
-func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.ComputeContract, wanted *v1alpha1.Contract) (*Deployment, error) {
+func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.ComputeContract, wanted *v1alpha1.Contract) (*client.Deployment, error) {
 	p, r := &liveProject{ProjectUpdate: u, stored: *u.Project, guest: guest, paths: wanted.Data.Paths}, &u.Rollout
 	if r.Project, r.Wanted = p, project.SecretOf(u.Secret); u.Project.Secret != nil {
 		p.deployed = u.Project.Secret.Data
 	}
 	r.Deployed = project.SecretOf(p.deployed)
 	for _, route := range u.Project.Infra.Spec.Routes {
-		if route.Contract == GuestContract {
+		if route.Contract == client.GuestContract {
 			r.Routes = append(r.Routes, project.Route{Host: route.Host, Port: int(route.Port)})
 		}
 	}
@@ -47,12 +48,12 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 
 // publish waits until the guest's status shows what the runner reports. A project that the command has not changed may only
 // be starting, so its failure keeps the usual threshold.
-func (u *ProjectUpdate) publish(ctx context.Context, g DeclaredGuest) {
+func (u *ProjectUpdate) publish(ctx context.Context, g client.DeclaredGuest) {
 	if u.runner == nil {
 		return
 	}
 	if result, err := u.runner.ask(project.Request{Operation: project.Check}, io.Discard); err == nil || result != nil && u.Rollout.Applied {
-		u.Options.Contracts.recheck(ctx, g, result)
+		recheck(ctx, u.Options.Contracts, g, result)
 	}
 }
 
@@ -91,7 +92,7 @@ func (p *liveProject) Confirm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := p.Options.Contracts.updatableGuest(ctx, DeclaredGuest{d, GuestContract}); err != nil {
+	if _, err := updatableGuest(ctx, p.Options.Contracts, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}); err != nil {
 		return err
 	}
 	if p.stored.Secret, err = p.Client.Secret(ctx, p.stored.SecretRef); err != nil {
@@ -113,7 +114,7 @@ func (p *liveProject) Write(ctx context.Context, secret project.Secret) error {
 		return err
 	}
 	p.deployed = data
-	p.Options.Contracts.DeliverSecret(ctx, p.guest)
+	DeliverSecret(ctx, p.Options.Contracts, p.guest)
 	p.report("Updating the project")
 	return nil
 }
@@ -127,5 +128,5 @@ func (p *liveProject) save(ctx context.Context, data map[string][]byte) error {
 	if p.stored.Infra = d; p.stored.Has(data) {
 		return nil
 	}
-	return p.Client.WriteProjectSecret(ctx, &p.stored, data, false)
+	return WriteProjectSecret(ctx, p.Client, &p.stored, data, false)
 }

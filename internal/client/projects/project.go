@@ -1,4 +1,4 @@
-package client
+package projects
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/find"
@@ -26,7 +27,7 @@ const labelCredentials = "infra.socialweb.computer/credentials"
 
 // Project has the objects of a Compose project. Each is nil if it does not exist.
 type Project struct {
-	Infra  *Deployment
+	Infra  *client.Deployment
 	Secret *corev1.Secret
 	// SecretRef is the name of the Secret, even if there is none.
 	SecretRef v1alpha1.SecretReference
@@ -38,14 +39,16 @@ func NewProject(name, namespace string) *Project {
 }
 
 // Guest returns the project's only guest.
-func (p *Project) Guest() DeclaredGuest { return DeclaredGuest{p.Infra, GuestContract} }
+func (p *Project) Guest() client.DeclaredGuest {
+	return client.DeclaredGuest{Deployment: p.Infra, Contract: client.GuestContract}
+}
 
 // ReadProject reads a project. It fails if another object has one of the names. The namespace applies
 // only to a new project.
-func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Project, error) {
+func ReadProject(ctx context.Context, c *client.Client, name, namespace string) (*Project, error) {
 	p := NewProject(name, namespace)
-	switch d, err := c.FailFast().Deployment(ctx, Target{Kind: Infras, Name: name}); {
-	case IsAbsent(err):
+	switch d, err := c.FailFast().Deployment(ctx, client.Target{Kind: client.Infras, Name: name}); {
+	case client.IsAbsent(err):
 		if err := c.FailFast().CheckNameIsFree(ctx, name); err != nil {
 			return nil, err
 		}
@@ -56,8 +59,8 @@ func (c *Client) ReadProject(ctx context.Context, name, namespace string) (*Proj
 	case !d.IsProject():
 		return nil, fmt.Errorf("%s exists, but is not a Compose project: choose another name, as in kubectl infra deploy %s-2", d.Describe(), name)
 	default:
-		bound := find.First(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == GuestContract }).SecretRef
-		if bound.Name != p.SecretRef.Name || !d.HasData(GuestContract) {
+		bound := find.First(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == client.GuestContract }).SecretRef
+		if bound.Name != p.SecretRef.Name || !d.HasData(client.GuestContract) {
 			return nil, fmt.Errorf("%s lacks the data or the Secret %s that deploy gave it: undo that edit", d.Describe(), p.SecretRef.Name)
 		}
 		p.Infra, p.SecretRef.Namespace = d, cmp.Or(bound.Namespace, namespace)
@@ -91,10 +94,10 @@ func (p *Project) Has(data map[string][]byte) bool {
 }
 
 // WriteProjectSecret saves the Secret's data. It fails if the Secret has changed since the project was read.
-func (c *Client) WriteProjectSecret(ctx context.Context, p *Project, data map[string][]byte, serverDryRun bool) error {
-	secret, request := p.SecretWith(data), c.API.RESTClient().Post().AbsPath(secretPath(p.SecretRef))
+func WriteProjectSecret(ctx context.Context, c *client.Client, p *Project, data map[string][]byte, serverDryRun bool) error {
+	secret, request := p.SecretWith(data), c.API.RESTClient().Post().AbsPath(client.SecretPath(p.SecretRef))
 	if p.Secret != nil {
-		secret.ObjectMeta, request = *p.Secret.ObjectMeta.DeepCopy(), c.API.RESTClient().Put().AbsPath(secretPath(p.SecretRef), secret.Name)
+		secret.ObjectMeta, request = *p.Secret.ObjectMeta.DeepCopy(), c.API.RESTClient().Put().AbsPath(client.SecretPath(p.SecretRef), secret.Name)
 		secret.Labels[labelCredentials] = "true"
 	}
 	body, err := json.Marshal(secret)
@@ -124,44 +127,44 @@ var (
 
 // CheckUpdate returns an error if the project cannot be updated in place now. It returns the guest that
 // serves the project, or nil if the first guest has not started yet.
-func (c *Client) CheckUpdate(ctx context.Context, g DeclaredGuest) (*v1alpha1.ComputeContract, error) {
-	guest, err := c.updatableGuest(ctx, g)
+func CheckUpdate(ctx context.Context, c *client.Client, g client.DeclaredGuest) (*v1alpha1.ComputeContract, error) {
+	guest, err := updatableGuest(ctx, c, g)
 	if err != nil {
 		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
 	return guest, nil
 }
 
-func (c *Client) updatableGuest(ctx context.Context, g DeclaredGuest) (*v1alpha1.ComputeContract, error) {
-	p, err := c.declaredPair(ctx, g)
+func updatableGuest(ctx context.Context, c *client.Client, g client.DeclaredGuest) (*v1alpha1.ComputeContract, error) {
+	p, err := c.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
 	switch conditions := g.Deployment.Status.Conditions; {
 	case meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionSecretsAgreed):
 		err = errors.New(g.Deployment.ConditionMessage(v1alpha1.ConditionSecretsAgreed))
-	case p.moveUnderWay():
+	case p.MoveUnderWay():
 		err = fmt.Errorf("%w: wait for the move, or run kubectl infra move %s --abort", ErrMoving, g.Deployment.Name)
 	case p.Spec.PowerState == v1alpha1.PowerStopped:
 		err = fmt.Errorf("%s is %w: run kubectl infra start %[1]s", g.Deployment.Name, errStopped)
-	case p.wantsGuest() && EndedError(g.Deployment, g.Contract) == nil && !p.running():
+	case p.WantsGuest() && client.EndedError(g.Deployment, g.Contract) == nil && !p.Running():
 		return nil, nil
-	case p.running() && compute.Reason(p.Current, v1alpha1.ConditionSecretCurrent) == v1alpha1.ReasonNotApproved:
-		err = fmt.Errorf("the guest is not approved for the Secret: review it, and run kubectl infra agree %s", g.args())
+	case p.Running() && compute.Reason(p.Current, v1alpha1.ConditionSecretCurrent) == v1alpha1.ReasonNotApproved:
+		err = fmt.Errorf("the guest is not approved for the Secret: review it, and run kubectl infra agree %s", g.Args())
 	default:
-		err = p.checkBackup()
+		err = p.CheckBackup()
 	}
 	return p.Current, err
 }
 
 // DeliverSecret asks the controller to read a guest's Secret at once. Without that, it does so within 30 seconds.
-func (c *Client) DeliverSecret(ctx context.Context, cc *v1alpha1.ComputeContract) {
+func DeliverSecret(ctx context.Context, c *client.Client, cc *v1alpha1.ComputeContract) {
 	_ = c.Recovery().Instruct(ctx, cc.Name, v1alpha1.AnnotationReadSecret, rand.Text())
 }
 
 // SecretProblem returns the condition that says why a contract's guest lacks its Secret, or nil.
-func (c *Client) SecretProblem(ctx context.Context, d *Deployment, contracts *Client) *metav1.Condition {
-	p, err := c.cachedPair(ctx, DeclaredGuest{d, GuestContract}, contracts)
+func SecretProblem(ctx context.Context, c *client.Client, d *client.Deployment, contracts *client.Client) *metav1.Condition {
+	p, err := c.CachedPair(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}, contracts)
 	if err != nil || p.Current == nil {
 		return nil
 	}

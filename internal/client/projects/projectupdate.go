@@ -1,4 +1,4 @@
-package client
+package projects
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -18,8 +19,8 @@ import (
 
 // ProjectUpdate deploys a revision of a Compose project. The caller must close it.
 type ProjectUpdate struct {
-	Client  *Client
-	Options *DataOptions
+	Client  *client.Client
+	Options *client.DataOptions
 	Project *Project
 	Connect Connect
 	// Secret is the data of the Secret to deploy.
@@ -36,7 +37,7 @@ type ProjectUpdate struct {
 	// Review receives the plan before anything changes. An error cancels the update.
 	Review func(context.Context, *project.Plan) error
 	// AwaitFirstGuest waits until the guest of a project has its data and its Secret.
-	AwaitFirstGuest func(context.Context, *Deployment) (*Deployment, error)
+	AwaitFirstGuest func(context.Context, *client.Deployment) (*client.Deployment, error)
 
 	runner *runnerSession
 }
@@ -49,7 +50,7 @@ func (u *ProjectUpdate) Close() {
 	}
 }
 
-func (u *ProjectUpdate) report(step string) { u.Options.Report(Progress{Step: step}) }
+func (u *ProjectUpdate) report(step string) { u.Options.Report(client.Progress{Step: step}) }
 
 func (u *ProjectUpdate) secretID() project.SecretID { return project.SecretOf(u.Secret).ID() }
 
@@ -64,18 +65,18 @@ func (u *ProjectUpdate) requiredVersion() int {
 	return project.OldestVersion
 }
 
-func (u *ProjectUpdate) ask(ctx context.Context, g DeclaredGuest, q project.Request) (*project.Result, error) {
+func (u *ProjectUpdate) ask(ctx context.Context, g client.DeclaredGuest, q project.Request) (*project.Result, error) {
 	return u.askWithData(ctx, g, q, nil)
 }
 
 // askWithData sends a request to the runner, followed by what data writes unless it is nil. The controller installs the runner
 // before each backup, so this requests a backup if the guest lacks it.
-func (u *ProjectUpdate) askWithData(ctx context.Context, g DeclaredGuest, q project.Request, data func(io.Writer) error) (_ *project.Result, err error) {
+func (u *ProjectUpdate) askWithData(ctx context.Context, g client.DeclaredGuest, q project.Request, data func(io.Writer) error) (_ *project.Result, err error) {
 	version := u.requiredVersion()
 	if u.runner == nil {
 		u.runner, err = openRunner(ctx, u.Connect, g, version)
 	}
-	if errors.Is(err, errNoRunner) && !u.Options.isDryRun() {
+	if errors.Is(err, errNoRunner) && !u.Options.IsDryRun() {
 		u.report("Taking a backup, with which the controller installs the project's runner")
 		_, failed := u.Client.Backup(ctx, g, false, u.Options)
 		if u.runner, err = openRunner(ctx, u.Connect, g, version); err != nil {
@@ -95,8 +96,8 @@ func (u *ProjectUpdate) askWithData(ctx context.Context, g DeclaredGuest, q proj
 }
 
 // hostFree returns nil unless the free space of a guest's host is known.
-func (u *ProjectUpdate) hostFree(ctx context.Context, g DeclaredGuest) *int64 {
-	p, err := u.Options.Contracts.declaredPair(ctx, g)
+func (u *ProjectUpdate) hostFree(ctx context.Context, g client.DeclaredGuest) *int64 {
+	p, err := u.Options.Contracts.DeclaredPair(ctx, g)
 	if err != nil || p.Current == nil {
 		return nil
 	}
@@ -107,11 +108,11 @@ func (u *ProjectUpdate) hostFree(ctx context.Context, g DeclaredGuest) *int64 {
 }
 
 // Create creates the Secret and the Infra, waits until the project works, and backs it up.
-func (u *ProjectUpdate) Create(ctx context.Context, wanted *Deployment) (*Deployment, error) {
+func (u *ProjectUpdate) Create(ctx context.Context, wanted *client.Deployment) (*client.Deployment, error) {
 	if _, err := u.Client.Create(ctx, wanted, true); err != nil { // A refused Infra must not leave a Secret.
 		return nil, err
 	}
-	if err := u.Client.WriteProjectSecret(ctx, u.Project, u.Secret, false); err != nil {
+	if err := WriteProjectSecret(ctx, u.Client, u.Project, u.Secret, false); err != nil {
 		return nil, err
 	}
 	created, err := u.Client.Create(ctx, wanted, false)
@@ -122,8 +123,8 @@ func (u *ProjectUpdate) Create(ctx context.Context, wanted *Deployment) (*Deploy
 	return u.awaitStart(ctx, created)
 }
 
-func (u *ProjectUpdate) awaitStart(ctx context.Context, d *Deployment) (_ *Deployment, err error) {
-	g := DeclaredGuest{Contract: GuestContract}
+func (u *ProjectUpdate) awaitStart(ctx context.Context, d *client.Deployment) (_ *client.Deployment, err error) {
+	g := client.DeclaredGuest{Contract: client.GuestContract}
 	if g.Deployment, err = u.AwaitFirstGuest(ctx, d); err != nil {
 		return nil, err
 	}
@@ -149,13 +150,13 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *Deployment) (_ *Deplo
 	return g.Deployment, nil
 }
 
-func (u *ProjectUpdate) backUpNewData(ctx context.Context, g DeclaredGuest) {
+func (u *ProjectUpdate) backUpNewData(ctx context.Context, g client.DeclaredGuest) {
 	if _, err := u.backUp(ctx, g); err != nil {
 		u.Options.Warn(fmt.Sprintf("the project works, but %v", err))
 	}
 }
 
-func (u *ProjectUpdate) backUp(ctx context.Context, g DeclaredGuest) (id string, _ error) {
+func (u *ProjectUpdate) backUp(ctx context.Context, g client.DeclaredGuest) (id string, _ error) {
 	backup, err := u.Client.Backup(ctx, g, false, u.Options)
 	if err != nil {
 		return "", err
@@ -165,7 +166,7 @@ func (u *ProjectUpdate) backUp(ctx context.Context, g DeclaredGuest) (id string,
 }
 
 // Update applies the revision in place, and then moves the project if the contract requires that.
-func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (*Deployment, error) {
+func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (*client.Deployment, error) {
 	if err := u.raiseLimitFirst(ctx, wanted.Data); err != nil {
 		return nil, err
 	}
@@ -173,7 +174,7 @@ func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (
 		return nil, fmt.Errorf("the project was not updated, because its guest must grow first: %w", err)
 	}
 	g := u.Project.Guest()
-	guest, err := u.Options.Contracts.CheckUpdate(ctx, g)
+	guest, err := CheckUpdate(ctx, u.Options.Contracts, g)
 	moving := errors.Is(err, ErrMoving) && u.Project.Has(u.Secret) // An earlier run may have begun the move.
 	switch {
 	case u.Rollout.ResumeOnly && errors.Is(err, ErrMoving):
@@ -200,7 +201,7 @@ func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (
 }
 
 // updateBeforeStart edits the contract first, because its size or host may be why it has no guest.
-func (u *ProjectUpdate) updateBeforeStart(ctx context.Context, wanted *v1alpha1.Contract) (*Deployment, error) {
+func (u *ProjectUpdate) updateBeforeStart(ctx context.Context, wanted *v1alpha1.Contract) (*client.Deployment, error) {
 	p := &liveProject{ProjectUpdate: u, stored: *u.Project, paths: wanted.Data.Paths}
 	if err := p.save(ctx, u.Secret); err != nil {
 		return nil, err
@@ -216,7 +217,7 @@ func (u *ProjectUpdate) updateBeforeStart(ctx context.Context, wanted *v1alpha1.
 
 // Preview has the plan reviewed as far as the guest knows it without a pull. It changes nothing.
 func (u *ProjectUpdate) Preview(ctx context.Context) error {
-	guest, err := u.Options.Contracts.CheckUpdate(ctx, u.Project.Guest())
+	guest, err := CheckUpdate(ctx, u.Options.Contracts, u.Project.Guest())
 	if guest == nil {
 		return err
 	}
@@ -236,7 +237,7 @@ func (u *ProjectUpdate) Preview(ctx context.Context) error {
 // Previous returns the archive for a rollback, and the ID of the backup from before the update that it undoes.
 // The ID is "" if that update has not run.
 func (u *ProjectUpdate) Previous(ctx context.Context) (archive []byte, backup string, _ error) {
-	if _, err := u.Options.Contracts.CheckUpdate(ctx, u.Project.Guest()); err != nil {
+	if _, err := CheckUpdate(ctx, u.Options.Contracts, u.Project.Guest()); err != nil {
 		return nil, "", err
 	}
 	result, err := u.ask(ctx, u.Project.Guest(), project.Request{Operation: project.Previous})
@@ -255,7 +256,7 @@ func (u *ProjectUpdate) raiseLimitFirst(ctx context.Context, wanted *v1alpha1.Co
 	if wanted.SizeLimit() <= g.Deployment.Declared(g.Contract).Data.SizeLimit() {
 		return nil
 	}
-	result, err := u.Client.setBackupLimit(ctx, g, wanted.MaxSize, u.Options)
+	result, err := u.Client.SetBackupLimit(ctx, g, wanted.MaxSize, u.Options)
 	if err != nil {
 		return fmt.Errorf("the project was not updated: %w", err)
 	}

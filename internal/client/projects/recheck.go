@@ -1,4 +1,4 @@
-package client
+package projects
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -17,7 +18,7 @@ const recheckTimeout = 5 * time.Second
 
 // recheck runs a guest's checks at once if their stored result is not that of the runner's check, and waits for that result.
 // It ignores errors, because the checks also run periodically.
-func (c *Client) recheck(ctx context.Context, g DeclaredGuest, result *project.Result) {
+func recheck(ctx context.Context, c *client.Client, g client.DeclaredGuest, result *project.Result) {
 	expected := metav1.ConditionFalse
 	if result.Outcome == project.Succeeded {
 		expected = metav1.ConditionTrue
@@ -25,9 +26,9 @@ func (c *Client) recheck(ctx context.Context, g DeclaredGuest, result *project.R
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
 	request := rand.Text()
-	_ = poll(ctx, contractPollInterval, func(ctx context.Context) (bool, error) {
-		p, err := c.pair(ctx, g)
-		if err != nil || !p.running() {
+	_ = client.Poll(ctx, client.ContractPollInterval, func(ctx context.Context) (bool, error) {
+		p, err := c.Pair(ctx, g)
+		if err != nil || !p.Running() {
 			return true, err
 		}
 		outdated := result.Report != nil && compute.ApplyProjectReport(p.Current.DeepCopy(), result.Report)

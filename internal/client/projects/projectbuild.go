@@ -1,4 +1,4 @@
-package client
+package projects
 
 import (
 	"compress/flate"
@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -28,7 +29,7 @@ type Sources struct {
 }
 
 // unbuilt asks for the images that the guest lacks.
-func (u *ProjectUpdate) unbuilt(ctx context.Context, g DeclaredGuest) (*project.Result, error) {
+func (u *ProjectUpdate) unbuilt(ctx context.Context, g client.DeclaredGuest) (*project.Result, error) {
 	q := project.Request{Operation: project.Unbuilt, Pull: u.Sources.Pull}
 	for i := range u.Sources.Builds {
 		q.Images = append(q.Images, u.Sources.Builds[i].Image)
@@ -40,7 +41,7 @@ func (u *ProjectUpdate) unbuilt(ctx context.Context, g DeclaredGuest) (*project.
 }
 
 // build has the guest build and save the images that it lacks.
-func (u *ProjectUpdate) build(ctx context.Context, g DeclaredGuest) error {
+func (u *ProjectUpdate) build(ctx context.Context, g client.DeclaredGuest) error {
 	if len(u.Sources.Builds) == 0 {
 		return nil
 	}
@@ -63,7 +64,7 @@ func (u *ProjectUpdate) build(ctx context.Context, g DeclaredGuest) error {
 		}
 	}
 	u.report("Building")
-	room := g.Deployment.Declared(g.Contract).Data.SizeLimit() - find.First(g.remembered().Backups, func(v1alpha1.Backup) bool { return true }).Size
+	room := g.Deployment.Declared(g.Contract).Data.SizeLimit() - find.First(g.Remembered().Backups, func(v1alpha1.Backup) bool { return true }).Size
 	_, err = u.ask(ctx, g, project.Request{
 		Operation: project.BuildImages, Builds: builds, Pull: u.Sources.Pull, Room: room, Secret: project.Secret{Credentials: u.Secret[project.KeyRegistry]},
 	})
@@ -71,7 +72,7 @@ func (u *ProjectUpdate) build(ctx context.Context, g DeclaredGuest) error {
 }
 
 // synchronize sends what differs in the guest's copy of a context.
-func (u *ProjectUpdate) synchronize(ctx context.Context, g DeclaredGuest, c *project.Context) error {
+func (u *ProjectUpdate) synchronize(ctx context.Context, g client.DeclaredGuest, c *project.Context) error {
 	differing, err := u.ask(ctx, g, project.Request{Operation: project.Compare, Context: c.Key, Buckets: project.Buckets(slices.Values(c.Files))})
 	if err != nil || len(differing.Indexes) == 0 {
 		return err
@@ -94,7 +95,7 @@ func (u *ProjectUpdate) synchronize(ctx context.Context, g DeclaredGuest, c *pro
 }
 
 func (u *ProjectUpdate) upload(w io.Writer, c *project.Context, files []project.File) error {
-	progress := Progress{Step: "Uploading the sources"}
+	progress := client.Progress{Step: "Uploading the sources"}
 	for _, f := range files {
 		progress.TotalBytes += f.Size
 	}
@@ -126,7 +127,7 @@ func (u *ProjectUpdate) growFirst(ctx context.Context, wanted *v1alpha1.Contract
 	if !u.hasSupplies() || !grows(edited.Resources, wanted.Resources) {
 		return nil
 	}
-	if guest, err := u.Options.Contracts.CheckUpdate(ctx, g); guest == nil || err != nil {
+	if guest, err := CheckUpdate(ctx, u.Options.Contracts, g); guest == nil || err != nil {
 		return nil //nolint:nilerr // the update reports it
 	}
 	state, err := u.unbuilt(ctx, g)
@@ -135,7 +136,7 @@ func (u *ProjectUpdate) growFirst(ctx context.Context, wanted *v1alpha1.Contract
 	}
 	o := *u.Options
 	if !state.CanRollBack { // The project has never worked, so an ordinary move would wait for its check for ever.
-		o.StopFirst, o.ignoreChecks = true, true
+		o.StopFirst, o.IgnoreChecks = true, true
 	}
 	edited.Resources, edited.BidderDIDs = wanted.Resources, wanted.BidderDIDs
 	if _, err := u.Client.Reshape(ctx, g, edited, &o); err != nil {

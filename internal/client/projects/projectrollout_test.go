@@ -1,4 +1,4 @@
-package client
+package projects
 
 import (
 	"net/http"
@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -21,12 +22,12 @@ func TestSecretWaitsUntilItsDirectoriesAreBackedUp(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	t.Cleanup(server.Close)
-	c, err := New(&rest.Config{Host: server.URL})
+	c, err := client.New(&rest.Config{Host: server.URL})
 	require.NoError(t, err)
 	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "blog"}}
-	infra.Spec.Contracts = []v1alpha1.Contract{{Name: GuestContract, Data: &v1alpha1.ContractData{Paths: []string{"/srv/old"}}}}
+	infra.Spec.Contracts = []v1alpha1.Contract{{Name: client.GuestContract, Data: &v1alpha1.ContractData{Paths: []string{"/srv/old"}}}}
 	p := &liveProject{
-		ProjectUpdate: &ProjectUpdate{Client: c, Options: &DataOptions{Contracts: c}},
+		ProjectUpdate: &ProjectUpdate{Client: c, Options: &client.DataOptions{Contracts: c}},
 		stored:        Project{Infra: view.AsDeployment(infra)}, paths: []string{"/srv/old", "/srv/new"},
 	}
 	require.ErrorContains(t, p.save(t.Context(), map[string][]byte{"project": []byte("new")}), "cannot be added to its backups")

@@ -1,4 +1,4 @@
-package client
+package projects
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -23,7 +24,7 @@ func (u *ProjectUpdate) PlanFiles(ctx context.Context) error {
 		return nil
 	}
 	g := u.Project.Guest()
-	guest, err := u.Options.Contracts.CheckUpdate(ctx, g)
+	guest, err := CheckUpdate(ctx, u.Options.Contracts, g)
 	switch {
 	case errors.Is(err, ErrMoving):
 		u.Options.Warn("large mounts and imports are not sent during a move, so run the command again after it")
@@ -37,7 +38,7 @@ func (u *ProjectUpdate) PlanFiles(ctx context.Context) error {
 	return nil
 }
 
-func (u *ProjectUpdate) askFor(g DeclaredGuest) filecopy.Ask {
+func (u *ProjectUpdate) askFor(g client.DeclaredGuest) filecopy.Ask {
 	return func(ctx context.Context, q project.Request, data func(io.Writer) error) (*project.Result, error) {
 		return u.askWithData(ctx, g, q, data)
 	}
@@ -47,7 +48,7 @@ func (u *ProjectUpdate) askFor(g DeclaredGuest) filecopy.Ask {
 func (u *ProjectUpdate) hasSupplies() bool { return len(u.Sources.Builds) > 0 || u.Files.Pending() }
 
 // supply gives the guest the images and the files that the Secret lacks.
-func (u *ProjectUpdate) supply(ctx context.Context, g DeclaredGuest) error {
+func (u *ProjectUpdate) supply(ctx context.Context, g client.DeclaredGuest) error {
 	if err := u.build(ctx, g); err != nil {
 		return err
 	}

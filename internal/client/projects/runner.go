@@ -1,4 +1,4 @@
-package client
+package projects
 
 import (
 	"bufio"
@@ -10,12 +10,13 @@ import (
 	"io"
 	"slices"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 // Connect runs a shell command in a guest. Closing the stream ends the command. A read fails if the command has.
-type Connect func(ctx context.Context, g GuestRef, command string) (io.ReadWriteCloser, error)
+type Connect func(ctx context.Context, g client.GuestRef, command string) (io.ReadWriteCloser, error)
 
 const (
 	// maxAnswerBytes limits a line from the runner, which can contain an archive.
@@ -37,7 +38,7 @@ type runnerSession struct {
 	answers *bufio.Scanner
 }
 
-func openRunner(ctx context.Context, connect Connect, g GuestRef, version int) (*runnerSession, error) {
+func openRunner(ctx context.Context, connect Connect, g client.GuestRef, version int) (*runnerSession, error) {
 	stream, err := connect(ctx, g, project.SessionCommand)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package client
+package projects
 
 import (
 	"bufio"
@@ -14,13 +14,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 // scriptedRunner prints a greeting, and answers one request with lines in which ID stands for the request's ID.
 func scriptedRunner(greeting, answers string) Connect {
-	return func(context.Context, GuestRef, string) (io.ReadWriteCloser, error) {
+	return func(context.Context, client.GuestRef, string) (io.ReadWriteCloser, error) {
 		ours, theirs := net.Pipe()
 		go func() {
 			defer theirs.Close() //nolint:errcheck // it never fails
