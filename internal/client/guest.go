@@ -52,7 +52,7 @@ func (c *Client) Guest(ctx context.Context, contracts *Client, r Reference, cont
 	}
 	d, err := c.FindDeclared(ctx, r)
 	if IsAbsent(err) && !r.typed && r.Contract == "" {
-		return nil, fmt.Errorf("%w; %s", err, listAdvice)
+		return nil, fmt.Errorf("%w; %s", err, ListAdvice)
 	}
 	if err != nil {
 		return nil, err

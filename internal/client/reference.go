@@ -31,7 +31,7 @@ func ParseReference(arg string, defaultKind *Kind, allowed ...*Kind) (Reference,
 	parts := strings.Split(arg, "/")
 	switch {
 	case arg == "":
-		return Reference{}, fmt.Errorf("the name is empty: %s", listAdvice)
+		return Reference{}, fmt.Errorf("the name is empty: %s", ListAdvice)
 	case len(parts) > 3 || slices.Contains(parts, ""):
 		return Reference{}, fmt.Errorf("arguments in resource/name form must have a single resource and name: %q", arg)
 	case len(parts) == 1:
@@ -53,7 +53,7 @@ func ParseReference(arg string, defaultKind *Kind, allowed ...*Kind) (Reference,
 // that name, the user may have meant TYPE/NAME and misspelled the type.
 func (r Reference) MayBeMistyped() bool { return !r.typed && r.Contract != "" }
 
-const listAdvice = "to see the names of your guests, run kubectl infra list"
+const ListAdvice = "to see the names of your guests, run kubectl infra list"
 
 // Find reads the deployment that a reference names. It tries the EphemeralInfra only after the
 // server has confirmed that the Infra does not exist, so an outage never selects another guest.
@@ -79,7 +79,7 @@ func (c *Client) FindDeclared(ctx context.Context, r Reference) (*Deployment, er
 	d, err := c.Find(ctx, r)
 	switch {
 	case r.MayBeMistyped() && IsAbsent(err):
-		unknown := &absentError{message: fmt.Sprintf("%q is neither a deployment nor a supported resource type: %s", r.Name, listAdvice), mistyped: true}
+		unknown := &absentError{message: fmt.Sprintf("%q is neither a deployment nor a supported resource type: %s", r.Name, ListAdvice), mistyped: true}
 		if unchecked, ok := errors.AsType[*uncheckedError](err); ok {
 			return nil, &uncheckedError{absent: unknown, cause: unchecked.cause}
 		}

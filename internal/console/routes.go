@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -22,10 +23,10 @@ import (
 const visitLifetime = 24 * time.Hour
 
 // routes returns the guest's routes. Routes are never published, so only this workspace has chosen their hosts.
-func (g *guest) routes() (routes []client.Route) {
+func (g *guest) routes() (routes []routing.Route) {
 	for _, r := range g.d.Spec.Routes {
 		if r.Contract == g.Contract {
-			routes = append(routes, new(client.RouteTable).Describe(g.d, r))
+			routes = append(routes, new(routing.RouteTable).Describe(g.d, r))
 		}
 	}
 	return routes
@@ -37,7 +38,7 @@ func (o *Options) routeLinks(g *guest) (links []Link) {
 		if r.AsLocalhost {
 			link.Note += ", as localhost"
 		}
-		if len(validation.IsDNS1123Subdomain(r.Host)) == 0 && client.CheckGateway(g.d) == nil {
+		if len(validation.IsDNS1123Subdomain(r.Host)) == 0 && routing.CheckGateway(g.d) == nil {
 			link.URL = r.URL
 		}
 		if link.URL != "" && r.Access != v1alpha1.RoutePublic {
@@ -68,7 +69,7 @@ func (o *Options) routeAction(g *guest, a Action) Action {
 	host, link, _ := strings.Cut(a.Value, "/")
 	switch a.Verb {
 	case "expose":
-		suggested, _ := client.DefaultHost(g.d) // Only a development server has a default.
+		suggested, _ := routing.DefaultHost(g.d) // Only a development server has a default.
 		a.Label, a.Title, a.Input = "Expose", text("Expose a service of "+g.Name), "Port"
 		a.Warning, a.Command = "This gives a lasting name to an HTTP port of the guest.", o.command("expose %s PORT --host HOST", g.Name)
 		a.Fields = []Field{
@@ -113,8 +114,8 @@ func (s *Server) actOnRoute(ctx context.Context, g *guest, a Action, fields map[
 }
 
 // editRoutes saves the changes that a function makes to the current routes of a guest's deployment.
-func (s *Server) editRoutes(ctx context.Context, g *guest, edit func(*client.RouteTable, *client.Deployment) error) error {
-	return s.opts.Client.EditRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+func (s *Server) editRoutes(ctx context.Context, g *guest, edit func(*routing.RouteTable, *client.Deployment) error) error {
+	return routing.EditRoutes(ctx, s.opts.Client, func(t *routing.RouteTable) (*client.Deployment, error) {
 		d, err := t.Find(ctx, client.Reference{Target: g.d.Target})
 		if err != nil {
 			return nil, err
@@ -127,8 +128,8 @@ func (s *Server) editRoutes(ctx context.Context, g *guest, edit func(*client.Rou
 }
 
 // editRoute is like editRoutes for one existing route. The function must store its change.
-func (s *Server) editRoute(ctx context.Context, g *guest, host string, edit func(*client.RouteTable, *client.Route) error) error {
-	return s.editRoutes(ctx, g, func(t *client.RouteTable, d *client.Deployment) error {
+func (s *Server) editRoute(ctx context.Context, g *guest, host string, edit func(*routing.RouteTable, *routing.Route) error) error {
+	return s.editRoutes(ctx, g, func(t *routing.RouteTable, d *client.Deployment) error {
 		for _, r := range d.Spec.Routes {
 			if r.Host == host && r.Contract == g.Contract {
 				return edit(t, new(t.Describe(d, r)))
@@ -142,11 +143,11 @@ func (s *Server) editRoute(ctx context.Context, g *guest, host string, edit func
 // name's links would then open that service.
 func (s *Server) expose(ctx context.Context, g *guest, value string, fields map[string]string) (*Result, error) {
 	port, err := parsePort(value)
-	if err := cmp.Or(client.CheckGateway(g.d), err); err != nil {
+	if err := cmp.Or(routing.CheckGateway(g.d), err); err != nil {
 		return nil, err
 	}
 	wanted := v1alpha1.Route{Contract: g.Contract, Port: int32(port), Access: v1alpha1.RoutePrivate}
-	if wanted.Host, err = client.ParseRouteHost(fields["host"]); err != nil {
+	if wanted.Host, err = routing.ParseRouteHost(fields["host"]); err != nil {
 		return nil, err
 	}
 	format := "expose %s %s --host %s"
@@ -156,8 +157,8 @@ func (s *Server) expose(ctx context.Context, g *guest, value string, fields map[
 	if fields["localhost"] == "true" {
 		wanted.AsLocalhost, format = true, format+" --as-localhost"
 	}
-	var route client.Route
-	err = s.editRoutes(ctx, g, func(t *client.RouteTable, d *client.Deployment) error {
+	var route routing.Route
+	err = s.editRoutes(ctx, g, func(t *routing.RouteTable, d *client.Deployment) error {
 		route = t.Describe(d, wanted)
 		for _, old := range t.Routes {
 			yields := old.Deployment != d && t.Holds(d, old.Host)
@@ -188,7 +189,7 @@ func (s *Server) expose(ctx context.Context, g *guest, value string, fields map[
 }
 
 func (s *Server) unexpose(ctx context.Context, g *guest, host string) error {
-	return s.editRoute(ctx, g, host, func(_ *client.RouteTable, r *client.Route) error {
+	return s.editRoute(ctx, g, host, func(_ *routing.RouteTable, r *routing.Route) error {
 		spec := r.Deployment.Spec
 		spec.Routes = slices.DeleteFunc(spec.Routes, func(other v1alpha1.Route) bool { return other.Host == host })
 		return nil
@@ -197,7 +198,7 @@ func (s *Server) unexpose(ctx context.Context, g *guest, host string) error {
 
 func (s *Server) revoke(ctx context.Context, value string) error {
 	host, name, _ := strings.Cut(value, "/")
-	found, err := s.opts.Client.RevokeLink(ctx, host, name)
+	found, err := routing.RevokeLink(ctx, s.opts.Client, host, name)
 	if err == nil && !found {
 		return fmt.Errorf("%.253s has no link %.100q: check the list of share links", host, name)
 	}
@@ -206,7 +207,7 @@ func (s *Server) revoke(ctx context.Context, value string) error {
 
 // addLink adds a link to a private route. The URL contains the link's token.
 func (s *Server) addLink(ctx context.Context, g *guest, host, name string, lifetime time.Duration) (link v1alpha1.RouteLink, url string, err error) {
-	err = s.editRoute(ctx, g, host, func(t *client.RouteTable, r *client.Route) (err error) {
+	err = s.editRoute(ctx, g, host, func(t *routing.RouteTable, r *routing.Route) (err error) {
 		if !t.Holds(r.Deployment, host) {
 			return fmt.Errorf("another deployment already uses %s, so a link would not work: remove one of the routes", host)
 		}

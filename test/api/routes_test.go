@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -54,7 +55,7 @@ func TestRoutesArePrivate(t *testing.T) {
 	e.proxy.Set(testproxy.Fault{Kind: testproxy.Refused})
 	c, err := client.New(e.config)
 	require.NoError(t, err)
-	require.NoError(t, c.EditRoutes(t.Context(), func(table *client.RouteTable) (*client.Deployment, error) {
+	require.NoError(t, routing.EditRoutes(t.Context(), c, func(table *routing.RouteTable) (*client.Deployment, error) {
 		table.Routes[0].Links = nil
 		return table.Routes[0].Store(), nil
 	}))

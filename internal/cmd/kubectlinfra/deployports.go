@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -96,7 +97,7 @@ func projectPortAddresses(d *client.Deployment, number int32) (addresses []strin
 	}
 	for _, route := range d.Spec.TCPRoutes {
 		if route.Contract == client.GuestContract && route.Port == number {
-			addresses = append(addresses, client.TCPRouteURL(d, route.Listen))
+			addresses = append(addresses, routing.TCPRouteURL(d, route.Listen))
 		}
 	}
 	for _, port := range d.Declared(client.GuestContract).Ports {

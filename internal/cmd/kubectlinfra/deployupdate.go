@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
@@ -71,7 +72,7 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 	}
 	r.printOutcome(d, r.stored.Has(r.update.Secret), r.update.Rollout.Applied && r.update.Rollout.State != rollout.Unchanged)
 	g := client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}
-	for _, warning := range r.options.Contracts.PortWarnings(ctx, g, tcproute.AllRoutes(d.Spec)...) {
+	for _, warning := range routing.PortWarnings(ctx, r.options.Contracts, g, tcproute.AllRoutes(d.Spec)...) {
 		r.warn("%s", warning)
 	}
 	r.factory.warnOfRecovery(ctx, r.Streams, r.client, g)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -92,7 +93,7 @@ func newExpose(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&o.remove, "remove", false, "Remove the route and its links.")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 2*time.Minute, "How long to wait until the name answers over HTTPS, or until the TCP port is open. With 0, the command does not wait.")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "", "Output format of the list. One of: (json, yaml).")
-	completeFlag(cmd, "host", f.completeRoutes(func(r client.Route, _ []string) []string { return []string{r.Host} }))
+	completeFlag(cmd, "host", f.completeRoutes(func(r routing.Route, _ []string) []string { return []string{r.Host} }))
 	completeFlag(cmd, "output", oneOf("json", "yaml"))
 	return cmd
 }
@@ -141,7 +142,7 @@ func (o *exposeOptions) checkFlags() error {
 func (o *exposeOptions) parseHosts() error {
 	var hosts []string
 	for _, text := range o.hosts {
-		host, err := client.ParseRouteHost(text)
+		host, err := routing.ParseRouteHost(text)
 		if (o.remove || o.port == 0) && text != "" { // Any URL of an existing route selects it.
 			host = routeHost(strings.TrimSpace(text))
 		} else if err != nil {
@@ -164,7 +165,7 @@ func (o *exposeOptions) hostsOrDefault() []string {
 }
 
 // deployment returns nil if the command line names no guest.
-func (o *exposeOptions) deployment(ctx context.Context, t *client.RouteTable) (*client.Deployment, error) {
+func (o *exposeOptions) deployment(ctx context.Context, t *routing.RouteTable) (*client.Deployment, error) {
 	if o.ref.Name == "" {
 		return nil, nil
 	}
@@ -188,18 +189,18 @@ func (o *exposeOptions) contractOf(d *client.Deployment) (string, error) {
 }
 
 // selected returns the routes that match the guest and the port on the command line, and the host unless it is empty.
-func (o *exposeOptions) selected(ctx context.Context, t *client.RouteTable, host string) (*client.Deployment, []client.Route, error) {
+func (o *exposeOptions) selected(ctx context.Context, t *routing.RouteTable, host string) (*client.Deployment, []routing.Route, error) {
 	d, err := o.deployment(ctx, t)
 	if err != nil {
 		return nil, nil, err
 	}
-	return d, slices.DeleteFunc(slices.Clone(t.Routes), func(r client.Route) bool {
+	return d, slices.DeleteFunc(slices.Clone(t.Routes), func(r routing.Route) bool {
 		return !o.leadsTo(d, r.Deployment, r.Contract, r.Port) || cmp.Or(host, r.Host) != r.Host
 	}), nil
 }
 
 // route returns the route that the command line describes. It keeps the links of an existing route.
-func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable, host string) (out client.Route, err error) {
+func (o *exposeOptions) route(ctx context.Context, t *routing.RouteTable, host string) (out routing.Route, err error) {
 	d, same, err := o.selected(ctx, t, host)
 	if err != nil {
 		return out, err
@@ -209,7 +210,7 @@ func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable, host st
 	if r.Host == "" && len(same) == 1 {
 		r.Host = same[0].Host
 	} else if r.Host == "" && err == nil {
-		r.Host, err = client.DefaultHost(d)
+		r.Host, err = routing.DefaultHost(d)
 	}
 	if err != nil {
 		return out, err
@@ -239,12 +240,12 @@ func (o *exposeOptions) route(ctx context.Context, t *client.RouteTable, host st
 
 // exposure is a stored route with the address and the note that the command prints for it.
 type exposure struct {
-	client.Route
+	routing.Route
 	address, note string
 }
 
 // store adds a route to its deployment, with a new link if it requires one.
-func (o *exposeOptions) store(ctx context.Context, t *client.RouteTable, host string) (e exposure, err error) {
+func (o *exposeOptions) store(ctx context.Context, t *routing.RouteTable, host string) (e exposure, err error) {
 	if e.Route, err = o.route(ctx, t, host); err != nil {
 		return e, err
 	}
@@ -274,8 +275,8 @@ func (o *exposeOptions) expose(ctx context.Context, f *factory, c *client.Client
 	}
 	hosts := o.hostsOrDefault()
 	exposed := make([]exposure, len(hosts))
-	c.AwaitFirstStatus(ctx, o.ref)
-	err = c.EditRoutes(ctx, func(t *client.RouteTable) (_ *client.Deployment, err error) {
+	routing.AwaitFirstStatus(ctx, c, o.ref)
+	err = routing.EditRoutes(ctx, c, func(t *routing.RouteTable) (_ *client.Deployment, err error) {
 		for i := 0; i < len(hosts) && err == nil; i++ {
 			exposed[i], err = o.store(ctx, t, hosts[i])
 		}
@@ -287,7 +288,7 @@ func (o *exposeOptions) expose(ctx context.Context, f *factory, c *client.Client
 	var warnings []string
 	var portErr error
 	if o.timeout > 0 { // All names lead to the same port.
-		warnings, portErr = contracts.InspectPort(ctx, exposed[0].Route)
+		warnings, portErr = routing.InspectPort(ctx, contracts, exposed[0].Route)
 	}
 	for _, warning := range warnings {
 		fmt.Fprintln(o.Err, "Warning: "+warning)
@@ -306,9 +307,9 @@ func (o *exposeOptions) expose(ctx context.Context, f *factory, c *client.Client
 }
 
 func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client, host string) error {
-	var r client.Route
-	var others []client.Route
-	err := c.EditRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+	var r routing.Route
+	var others []routing.Route
+	err := routing.EditRoutes(ctx, c, func(t *routing.RouteTable) (*client.Deployment, error) {
 		_, routes, err := o.selected(ctx, t, host)
 		switch {
 		case err != nil:
@@ -321,7 +322,7 @@ func (o *exposeOptions) removeRoute(ctx context.Context, c *client.Client, host 
 			return nil, fmt.Errorf("%d routes match: specify both the guest and --host, as `kubectl infra expose` lists them", len(routes))
 		}
 		r = routes[0]
-		others = slices.DeleteFunc(t.Routes, func(other client.Route) bool { return other.Host != r.Host || other.Deployment == r.Deployment })
+		others = slices.DeleteFunc(t.Routes, func(other routing.Route) bool { return other.Host != r.Host || other.Deployment == r.Deployment })
 		spec := r.Deployment.Spec
 		spec.Routes = slices.DeleteFunc(spec.Routes, func(other v1alpha1.Route) bool { return other.Host == r.Host })
 		return r.Deployment, nil

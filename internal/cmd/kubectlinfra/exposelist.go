@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -18,7 +18,7 @@ func (o *exposeOptions) list(ctx context.Context, f *factory) error {
 	if err != nil {
 		return err
 	}
-	t, err := c.Routes(ctx)
+	t, err := routing.Routes(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (o *exposeOptions) list(ctx context.Context, f *factory) error {
 	if err != nil {
 		return err
 	}
-	routes = slices.DeleteFunc(routes, func(r client.Route) bool { return o.tcp || len(o.hosts) > 0 && !slices.Contains(o.hosts, r.Host) })
+	routes = slices.DeleteFunc(routes, func(r routing.Route) bool { return o.tcp || len(o.hosts) > 0 && !slices.Contains(o.hosts, r.Host) })
 	ports, err := o.selectedTCP(ctx, t)
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func (o *exposeOptions) list(ctx context.Context, f *factory) error {
 	return o.printRoutes(routes, ports)
 }
 
-func (o *exposeOptions) printRoutes(routes []client.Route, ports []client.TCPRoute) error {
+func (o *exposeOptions) printRoutes(routes []routing.Route, ports []routing.TCPRoute) error {
 	problemsCell := func(problems []string) string { return cmp.Or(strings.Join(problems, "; "), none) }
 	rows := [][]string{{"URL", "GUEST", "PORT", "ACCESS", "LINKS", "PROBLEMS"}}
 	for _, r := range routes {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -36,12 +37,12 @@ func (o *exposeOptions) checkTCPFlags() error {
 }
 
 // selectedTCP returns the TCP routes that match the command line.
-func (o *exposeOptions) selectedTCP(ctx context.Context, t *client.RouteTable) ([]client.TCPRoute, error) {
+func (o *exposeOptions) selectedTCP(ctx context.Context, t *routing.RouteTable) ([]routing.TCPRoute, error) {
 	d, err := o.deployment(ctx, t)
 	if err != nil || len(o.hosts) > 0 {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(t.TCPRoutes), func(r client.TCPRoute) bool {
+	return slices.DeleteFunc(slices.Clone(t.TCPRoutes), func(r routing.TCPRoute) bool {
 		return !o.leadsTo(d, r.Deployment, r.Contract, r.Port) || cmp.Or(o.listen, r.Listen) != r.Listen
 	}), nil
 }
@@ -55,8 +56,8 @@ func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Cli
 	var d *client.Deployment
 	var replaced *v1alpha1.TCPRoute
 	r := v1alpha1.TCPRoute{Listen: cmp.Or(o.listen, o.port), Port: o.port}
-	c.AwaitFirstStatus(ctx, o.ref)
-	err = c.EditTCPRoutes(ctx, func(t *client.RouteTable) (_ *client.Deployment, err error) {
+	routing.AwaitFirstStatus(ctx, c, o.ref)
+	err = routing.EditTCPRoutes(ctx, c, func(t *routing.RouteTable) (_ *client.Deployment, err error) {
 		if d, err = o.deployment(ctx, t); err != nil {
 			return nil, err
 		}
@@ -74,7 +75,7 @@ func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Cli
 		fmt.Fprintf(o.Err, "The route is saved. To see whether the gateway has opened port %d, run: kubectl infra expose --tcp\n", r.Listen)
 		return nil
 	}
-	route, status, err := c.AwaitPort(ctx, d.Target, r, o.timeout)
+	route, status, err := routing.AwaitPort(ctx, c, d.Target, r, o.timeout)
 	if err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Cli
 		return refusePort(ctx, f, route, status, replaced)
 	}
 	g := client.DeclaredGuest{Deployment: route.Deployment, Contract: r.Contract}
-	for _, warning := range slices.Concat(route.Problems, contracts.PortWarnings(ctx, g, tcproute.AsRoute(r)), []string{printable.Line(status.Message), localAddressWarning}) {
+	for _, warning := range slices.Concat(route.Problems, routing.PortWarnings(ctx, contracts, g, tcproute.AsRoute(r)), []string{printable.Line(status.Message), localAddressWarning}) {
 		if warning != "" {
 			fmt.Fprintln(o.Err, "Warning: "+warning)
 		}
@@ -95,20 +96,20 @@ func (o *exposeOptions) exposeTCP(ctx context.Context, f *factory, c *client.Cli
 
 // refusePort explains a port that has not opened. It removes a new route, which would otherwise open the port unannounced when it becomes free.
 // It returns a changed route to its earlier target, so that a mistake does not close a working port.
-func refusePort(ctx context.Context, f *factory, r client.TCPRoute, status *v1alpha1.TCPRouteStatus, replaced *v1alpha1.TCPRoute) error {
+func refusePort(ctx context.Context, f *factory, r routing.TCPRoute, status *v1alpha1.TCPRouteStatus, replaced *v1alpha1.TCPRoute) error {
 	refusal := fmt.Errorf("the gateway cannot open port %d, because %s: choose another port with --listen", r.Listen, printable.Line(status.Message))
 	if replaced != nil && *replaced == r.TCPRoute {
 		return refusal
 	}
 	c, err := f.quiet().client()
 	if err == nil {
-		err = c.EditTCPRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+		err = routing.EditTCPRoutes(ctx, c, func(t *routing.RouteTable) (*client.Deployment, error) {
 			d, err := t.Find(ctx, client.Reference{Target: r.Deployment.Target})
 			if err != nil {
 				return nil, err
 			}
 			if replaced == nil {
-				client.RemoveTCPRoute(d, r.Listen)
+				routing.RemoveTCPRoute(d, r.Listen)
 				return d, nil
 			}
 			_, err = t.AddTCPRoute(d, *replaced, true)
@@ -126,9 +127,9 @@ func (o *exposeOptions) removeTCP(ctx context.Context, f *factory) error {
 	if err != nil {
 		return err
 	}
-	var r client.TCPRoute
+	var r routing.TCPRoute
 	var heir string
-	err = c.EditTCPRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+	err = routing.EditTCPRoutes(ctx, c, func(t *routing.RouteTable) (*client.Deployment, error) {
 		routes, err := o.selectedTCP(ctx, t)
 		switch {
 		case err != nil:
@@ -139,8 +140,8 @@ func (o *exposeOptions) removeTCP(ctx context.Context, f *factory) error {
 			return nil, fmt.Errorf("%d TCP routes match: specify both the guest and --listen, as `kubectl infra expose` lists them", len(routes))
 		}
 		r = routes[0]
-		heir = find.First(t.TCPRoutes, func(other client.TCPRoute) bool { return other.Listen == r.Listen && other.Deployment != r.Deployment }).Guest
-		client.RemoveTCPRoute(r.Deployment, r.Listen)
+		heir = find.First(t.TCPRoutes, func(other routing.TCPRoute) bool { return other.Listen == r.Listen && other.Deployment != r.Deployment }).Guest
+		routing.RemoveTCPRoute(r.Deployment, r.Listen)
 		return r.Deployment, nil
 	})
 	if err != nil {

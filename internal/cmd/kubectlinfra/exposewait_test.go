@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -115,7 +116,7 @@ func TestNamesAreAwaitedTogether(t *testing.T) {
 	require.NoError(t, err)
 	var out strings.Builder
 	o := &exposeOptions{Streams: Streams{Err: &out, Clock: clock.RealClock{}}, timeout: time.Minute}
-	exposed := []exposure{{Route: client.Route{URL: server.URL + "/first/"}}, {Route: client.Route{URL: server.URL + "/second/"}}}
+	exposed := []exposure{{Route: routing.Route{URL: server.URL + "/first/"}}, {Route: routing.Route{URL: server.URL + "/second/"}}}
 	require.Equal(t, []error{nil, nil}, o.awaitNames(t.Context(), c, exposed))
 	require.Equal(t, 2, strings.Count(out.String(), "answers over HTTPS"))
 }

@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/rescue"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -71,7 +72,7 @@ func (o *recoverOptions) printRehearsal(plan *rescue.Plan) error {
 
 // printNames prints the routes of the recovered contracts. No backup has their links, so a private route gets a new one.
 func (o *recoverOptions) printNames(ctx context.Context, c *client.Client, plan *rescue.Plan) error {
-	routes, err := c.Routes(ctx)
+	routes, err := routing.Routes(ctx, c)
 	if err != nil {
 		return err
 	}

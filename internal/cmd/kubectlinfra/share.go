@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -54,7 +55,7 @@ func newShare(f *factory, s Streams) *cobra.Command {
 			}
 			return o.share(cmd.Context(), c)
 		},
-		ValidArgsFunction: f.completeRoutes(func(r client.Route, args []string) []string { return []string{r.Host}[min(len(args), 1):] }),
+		ValidArgsFunction: f.completeRoutes(func(r routing.Route, args []string) []string { return []string{r.Host}[min(len(args), 1):] }),
 	}
 	cmd.Flags().Var(&o.lifetime, "for", "How long the link works. With 0, it works until you revoke it.")
 	cmd.Flags().StringVar(&o.name, "name", "", "The name by which you revoke the link. It defaults to a random name.")
@@ -62,7 +63,7 @@ func newShare(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&o.list, "list", false, "List the links instead of creating one.")
 	cmd.MarkFlagsMutuallyExclusive("list", "revoke", "for")
 	cmd.MarkFlagsMutuallyExclusive("list", "revoke", "name")
-	completeFlag(cmd, "revoke", f.completeRoutes(func(r client.Route, args []string) (names []string) {
+	completeFlag(cmd, "revoke", f.completeRoutes(func(r routing.Route, args []string) (names []string) {
 		for _, l := range r.Links {
 			if slices.Contains(args, r.Host) {
 				names = append(names, l.Name)
@@ -80,28 +81,28 @@ func routeHost(arg string) string {
 	if u, err := url.Parse(arg); err == nil && u.Host != "" {
 		host = u.Host
 	}
-	host, _ = client.ParseRouteHost((&url.URL{Host: host}).Hostname())
+	host, _ = routing.ParseRouteHost((&url.URL{Host: host}).Hostname())
 	return cmp.Or(host, arg)
 }
 
 // routes returns the routes of the host. There are several only if deployments compete for the host.
-func (o *shareOptions) routes(t *client.RouteTable) ([]client.Route, error) {
-	routes := slices.DeleteFunc(slices.Clone(t.Routes), func(r client.Route) bool { return r.Host != o.host })
+func (o *shareOptions) routes(t *routing.RouteTable) ([]routing.Route, error) {
+	routes := slices.DeleteFunc(slices.Clone(t.Routes), func(r routing.Route) bool { return r.Host != o.host })
 	if len(routes) > 0 {
 		return routes, nil
 	}
 	advice := "to list the routes, run kubectl infra expose"
-	if i := slices.IndexFunc(t.Routes, func(r client.Route) bool { return r.Guest == o.host }); i >= 0 {
+	if i := slices.IndexFunc(t.Routes, func(r routing.Route) bool { return r.Guest == o.host }); i >= 0 {
 		advice = "specify a host of that guest, such as " + t.Routes[i].Host
 	}
 	return nil, fmt.Errorf("no route has the host %q: %s", o.host, advice)
 }
 
 func (o *shareOptions) share(ctx context.Context, c *client.Client) error {
-	var r client.Route
+	var r routing.Route
 	var link v1alpha1.RouteLink
 	var address string
-	err := c.EditRoutes(ctx, func(t *client.RouteTable) (*client.Deployment, error) {
+	err := routing.EditRoutes(ctx, c, func(t *routing.RouteTable) (*client.Deployment, error) {
 		routes, err := o.routes(t)
 		switch {
 		case err != nil:
@@ -122,7 +123,7 @@ func (o *shareOptions) share(ctx context.Context, c *client.Client) error {
 }
 
 func (o *shareOptions) revokeLink(ctx context.Context, c *client.Client) error {
-	t, err := c.Routes(ctx)
+	t, err := routing.Routes(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -130,7 +131,7 @@ func (o *shareOptions) revokeLink(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if found, err := c.RevokeLink(ctx, o.host, o.revoke); err != nil || !found {
+	if found, err := routing.RevokeLink(ctx, c, o.host, o.revoke); err != nil || !found {
 		return cmp.Or(err, fmt.Errorf("%s has no link %q: to list the links, run kubectl infra share %[1]s --list", o.host, o.revoke))
 	}
 	r := routes[0]
@@ -142,7 +143,7 @@ func (o *shareOptions) revokeLink(ctx context.Context, c *client.Client) error {
 }
 
 func (o *shareOptions) printLinks(ctx context.Context, c *client.Client) error {
-	t, err := c.Routes(ctx)
+	t, err := routing.Routes(ctx, c)
 	if err == nil && o.host != "" {
 		t.Routes, err = o.routes(t)
 	}
@@ -176,7 +177,7 @@ func linkNote(host string, l v1alpha1.RouteLink) string {
 }
 
 // printURL prints a route's problems and a note to standard error, and only the URL to standard output.
-func (s Streams) printURL(r client.Route, note, address string) error {
+func (s Streams) printURL(r routing.Route, note, address string) error {
 	for _, problem := range r.Problems {
 		fmt.Fprintln(s.Err, "Warning: "+problem)
 	}
@@ -186,12 +187,12 @@ func (s Streams) printURL(r client.Route, note, address string) error {
 }
 
 // completeRoutes returns a completer that collects its values from each route.
-func (f *factory) completeRoutes(values func(r client.Route, args []string) []string) completer {
+func (f *factory) completeRoutes(values func(r routing.Route, args []string) []string) completer {
 	return func(cmd *cobra.Command, args []string, _ string) (out []string, _ cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
 		if c, err := f.client(); err == nil {
-			if t, err := c.Routes(ctx); err == nil {
+			if t, err := routing.Routes(ctx, c); err == nil {
 				for _, r := range t.Routes {
 					out = append(out, values(r, args)...)
 				}

@@ -1,4 +1,4 @@
-package client
+package routing
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -19,7 +20,7 @@ import (
 // TCPRoute is a TCP route of a deployment, together with its address and its problems.
 type TCPRoute struct {
 	v1alpha1.TCPRoute `json:",inline"`
-	Deployment        *Deployment `json:"-"`
+	Deployment        *client.Deployment `json:"-"`
 	// Guest is the argument that names the guest in the plugin's commands.
 	Guest string `json:"guest"`
 	// URL is the result of TCPRouteURL.
@@ -28,7 +29,7 @@ type TCPRoute struct {
 }
 
 // TCPRouteURL returns an address such as tcp://127.0.0.1:2222. Its host is * unless the gateway listens at a single address.
-func TCPRouteURL(d *Deployment, listen int32) string {
+func TCPRouteURL(d *client.Deployment, listen int32) string {
 	host := ""
 	if status := tcproute.StatusOf(d.Status, listen); status != nil {
 		host = printable.Line(status.Address)
@@ -36,7 +37,7 @@ func TCPRouteURL(d *Deployment, listen int32) string {
 	return "tcp://" + net.JoinHostPort(cmp.Or(host, "*"), strconv.Itoa(int(listen)))
 }
 
-func (t *RouteTable) describeTCP(d *Deployment, r v1alpha1.TCPRoute) TCPRoute {
+func (t *RouteTable) describeTCP(d *client.Deployment, r v1alpha1.TCPRoute) TCPRoute {
 	out := TCPRoute{TCPRoute: r, Deployment: d, Guest: d.GuestName(r.Contract, t.isShadowed(d)), URL: TCPRouteURL(d, r.Listen)}
 	if p := problem.OfTCPRoute(d, r, t.deployments); p != nil {
 		out.Problems = append(out.Problems, p.Message)
@@ -48,13 +49,13 @@ func (t *RouteTable) describeTCP(d *Deployment, r v1alpha1.TCPRoute) TCPRoute {
 }
 
 // EditTCPRoutes is like [Client.EditRoutes] for spec.tcpRoutes.
-func (c *Client) EditTCPRoutes(ctx context.Context, edit func(*RouteTable) (*Deployment, error)) error {
-	return c.editRouteList(ctx, edit, func(spec *v1alpha1.InfraSpec) map[string]any { return map[string]any{"tcpRoutes": spec.TCPRoutes} })
+func EditTCPRoutes(ctx context.Context, c *client.Client, edit func(*RouteTable) (*client.Deployment, error)) error {
+	return editRouteList(ctx, c, edit, func(spec *v1alpha1.InfraSpec) map[string]any { return map[string]any{"tcpRoutes": spec.TCPRoutes} })
 }
 
 // AddTCPRoute puts a route into a deployment's spec, and returns the route that it has replaced, or nil. It fails if another deployment has
 // the port. It changes the target of the deployment's own route only if replace is true.
-func (t *RouteTable) AddTCPRoute(d *Deployment, r v1alpha1.TCPRoute, replace bool) (replaced *v1alpha1.TCPRoute, _ error) {
+func (t *RouteTable) AddTCPRoute(d *client.Deployment, r v1alpha1.TCPRoute, replace bool) (replaced *v1alpha1.TCPRoute, _ error) {
 	if err := CheckGateway(d); err != nil {
 		return nil, err
 	}
@@ -79,16 +80,16 @@ func (t *RouteTable) AddTCPRoute(d *Deployment, r v1alpha1.TCPRoute, replace boo
 }
 
 // RemoveTCPRoute removes the route for a port from a deployment's spec.
-func RemoveTCPRoute(d *Deployment, listen int32) {
+func RemoveTCPRoute(d *client.Deployment, listen int32) {
 	d.Spec.TCPRoutes = slices.DeleteFunc(d.Spec.TCPRoutes, func(r v1alpha1.TCPRoute) bool { return r.Listen == listen })
 }
 
 // AwaitPort waits until the gateway has tried to open the port of a deployment's route. It returns that route, and the result.
-func (c *Client) AwaitPort(ctx context.Context, target Target, wanted v1alpha1.TCPRoute, timeout time.Duration) (route TCPRoute, status *v1alpha1.TCPRouteStatus, _ error) {
+func AwaitPort(ctx context.Context, c *client.Client, target client.Target, wanted v1alpha1.TCPRoute, timeout time.Duration) (route TCPRoute, status *v1alpha1.TCPRouteStatus, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
-		t, err := c.Routes(ctx)
+	err := client.Poll(ctx, client.ContractPollInterval, func(ctx context.Context) (bool, error) {
+		t, err := Routes(ctx, c)
 		if err != nil {
 			return false, err
 		}

@@ -1,4 +1,4 @@
-package client
+package routing
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/guest/client/httpprobe"
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
@@ -22,18 +23,18 @@ const inspectionTimeout = 20 * time.Second
 
 // PortWarnings returns a warning for each of the routes at whose port nothing listens. The receiver must be the client
 // that serves ComputeContracts. It ignores a guest that it cannot reach, because the controller also watches these ports.
-func (c *Client) PortWarnings(ctx context.Context, g DeclaredGuest, routes ...v1alpha1.Route) (warnings []string) {
+func PortWarnings(ctx context.Context, c *client.Client, g client.DeclaredGuest, routes ...v1alpha1.Route) (warnings []string) {
 	routes = slices.DeleteFunc(slices.Clone(routes), func(r v1alpha1.Route) bool { return r.Contract != g.Contract })
 	if len(routes) > 0 {
-		c.withPorts(ctx, g, func(ctx context.Context, dial guestclient.PortDialer) { warnings = portWarnings(ctx, dial, g, routes) })
+		withPorts(ctx, c, g, func(ctx context.Context, dial guestclient.PortDialer) { warnings = portWarnings(ctx, dial, g, routes) })
 	}
 	return warnings
 }
 
 // InspectPort is like PortWarnings for a new route. It also returns an error if the port speaks only TLS.
-func (c *Client) InspectPort(ctx context.Context, r Route) (warnings []string, err error) {
-	g := DeclaredGuest{r.Deployment, r.Contract}
-	c.withPorts(ctx, g, func(ctx context.Context, dial guestclient.PortDialer) {
+func InspectPort(ctx context.Context, c *client.Client, r Route) (warnings []string, err error) {
+	g := client.DeclaredGuest{Deployment: r.Deployment, Contract: r.Contract}
+	withPorts(ctx, c, g, func(ctx context.Context, dial guestclient.PortDialer) {
 		if warnings = portWarnings(ctx, dial, g, []v1alpha1.Route{r.Route}); len(warnings) > 0 {
 			return
 		}
@@ -46,7 +47,7 @@ func (c *Client) InspectPort(ctx context.Context, r Route) (warnings []string, e
 }
 
 // withPorts logs in to a guest once, and calls check unless that fails.
-func (c *Client) withPorts(ctx context.Context, g DeclaredGuest, check func(context.Context, guestclient.PortDialer)) {
+func withPorts(ctx context.Context, c *client.Client, g client.DeclaredGuest, check func(context.Context, guestclient.PortDialer)) {
 	if !g.Deployment.HasGuest(g.Contract) {
 		return
 	}
@@ -60,7 +61,7 @@ func (c *Client) withPorts(ctx context.Context, g DeclaredGuest, check func(cont
 	check(ctx, conn.DialPort)
 }
 
-func portWarnings(ctx context.Context, dial guestclient.PortDialer, g DeclaredGuest, routes []v1alpha1.Route) (warnings []string) {
+func portWarnings(ctx context.Context, dial guestclient.PortDialer, g client.DeclaredGuest, routes []v1alpha1.Route) (warnings []string) {
 	advice := "start the service, or correct the port"
 	if g.Deployment.IsProject() {
 		advice = "a route requires the first number of an entry in ports, and the service must listen at the second, on 0.0.0.0"
@@ -68,7 +69,7 @@ func portWarnings(ctx context.Context, dial guestclient.PortDialer, g DeclaredGu
 	ctx, cancel := context.WithTimeout(ctx, routePortTimeout)
 	defer cancel()
 	var closed []v1alpha1.Route
-	_ = Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
+	_ = client.Poll(ctx, client.ContractPollInterval, func(ctx context.Context) (bool, error) {
 		if routes = closedRoutes(ctx, dial, routes); ctx.Err() == nil {
 			closed = routes
 		}

@@ -1,4 +1,4 @@
-package client
+package routing
 
 import (
 	"cmp"
@@ -21,6 +21,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/find"
@@ -39,8 +40,8 @@ var routeBackoff = wait.Backoff{Duration: 20 * time.Millisecond, Factor: 2, Jitt
 
 // RouteTable is a snapshot of the deployments and their routes.
 type RouteTable struct {
-	client      *Client
-	deployments []*Deployment
+	client      *client.Client
+	deployments []*client.Deployment
 	// Routes is ordered by host. Among the routes of one host, the one that had it first comes first.
 	Routes []Route
 	// TCPRoutes is ordered by the gateway's port.
@@ -50,7 +51,7 @@ type RouteTable struct {
 // Route is a route of a deployment, together with its URL and its problems.
 type Route struct {
 	v1alpha1.Route `json:",inline"`
-	Deployment     *Deployment `json:"-"`
+	Deployment     *client.Deployment `json:"-"`
 	// Guest is the argument that names the guest in the plugin's commands.
 	Guest    string   `json:"guest"`
 	URL      string   `json:"url"`
@@ -59,20 +60,20 @@ type Route struct {
 
 // Routes lists the routes of all deployments. During a PDS outage, it reads the server's cache. The
 // cache has the current routes, because no record contains them.
-func (c *Client) Routes(ctx context.Context) (*RouteTable, error) {
+func Routes(ctx context.Context, c *client.Client) (*RouteTable, error) {
 	t, version := &RouteTable{client: c, Routes: []Route{}}, ""
-	for _, k := range []*Kind{Infras, EphemeralInfras} {
-		var found []*Deployment
+	for _, k := range []*client.Kind{client.Infras, client.EphemeralInfras} {
+		var found []*client.Deployment
 		list := func() error {
 			found = nil
 			return c.FailFast().Each(ctx, k, metav1.ListOptions{ResourceVersion: version}, func(o runtime.Object) { found = append(found, view.AsDeployment(o)) })
 		}
 		err := list()
-		if IsOutage(err) && version == "" {
+		if client.IsOutage(err) && version == "" {
 			version = "0"
 			err = list()
 		}
-		if err != nil && (k == Infras || !apierrors.IsForbidden(err)) { // A user may have access only to Infras.
+		if err != nil && (k == client.Infras || !apierrors.IsForbidden(err)) { // A user may have access only to Infras.
 			return nil, err
 		}
 		t.deployments = append(t.deployments, found...)
@@ -93,25 +94,25 @@ func (c *Client) Routes(ctx context.Context) (*RouteTable, error) {
 }
 
 // Holds reports whether a deployment has a route for a host, and had it before all other deployments.
-func (t *RouteTable) Holds(d *Deployment, host string) bool {
+func (t *RouteTable) Holds(d *client.Deployment, host string) bool {
 	return d.HasHost(host) && d.HostRival(host, t.deployments) == nil
 }
 
 // Find returns the deployment that a reference names.
-func (t *RouteTable) Find(ctx context.Context, r Reference) (*Deployment, error) {
+func (t *RouteTable) Find(ctx context.Context, r client.Reference) (*client.Deployment, error) {
 	// The Infras come first, so an Infra shadows an EphemeralInfra of the same name.
-	if d := find.First(t.deployments, func(d *Deployment) bool { return d.Name == r.Name && (d.Kind == r.Kind || r.EitherKind) }); d != nil {
+	if d := find.First(t.deployments, func(d *client.Deployment) bool { return d.Name == r.Name && (d.Kind == r.Kind || r.EitherKind) }); d != nil {
 		return d, nil
 	}
 	d, err := t.client.FindDeclared(ctx, r)
-	if IsAbsent(err) && r.Contract == "" {
-		err = fmt.Errorf("%w: %s", err, listAdvice)
+	if client.IsAbsent(err) && r.Contract == "" {
+		err = fmt.Errorf("%w: %s", err, client.ListAdvice)
 	}
 	return d, err
 }
 
 // Describe returns the URL and the problems of a deployment's route.
-func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
+func (t *RouteTable) Describe(d *client.Deployment, r v1alpha1.Route) Route {
 	out := Route{Route: r, Deployment: d, Guest: d.GuestName(r.Contract, t.isShadowed(d)), URL: "https://" + r.Host + "/"}
 	if port, local := localGateway(d); local && strings.HasSuffix("."+r.Host, ".localhost") {
 		out.URL = "http://" + r.Host + port + "/"
@@ -137,17 +138,17 @@ func (t *RouteTable) Describe(d *Deployment, r v1alpha1.Route) Route {
 }
 
 // isShadowed reports whether an Infra has the name of a deployment of another kind.
-func (t *RouteTable) isShadowed(d *Deployment) bool {
-	return d.Kind != Infras && slices.ContainsFunc(t.deployments, func(o *Deployment) bool { return o.Target == Target{Kind: Infras, Name: d.Name} })
+func (t *RouteTable) isShadowed(d *client.Deployment) bool {
+	return d.Kind != client.Infras && slices.ContainsFunc(t.deployments, func(o *client.Deployment) bool { return o.Target == client.Target{Kind: client.Infras, Name: d.Name} })
 }
 
 // guestProblems says why the routes to a contract reach no guest.
-func (t *RouteTable) guestProblems(d *Deployment, contract string) []string {
+func (t *RouteTable) guestProblems(d *client.Deployment, contract string) []string {
 	if d.Declared(contract) == nil {
 		return []string{fmt.Sprintf("there is no contract %s: declare it, or remove the route", contract)}
 	}
-	serving := []GuestState{StateRunning, StateUnhealthy, StateChanged, StateMoving, StateMoveBlocked, StateUserDataFailed, StateOnHold}
-	g := find.First(Summarize(d, t.isShadowed(d), nil), func(g GuestSummary) bool { return g.Contract == contract })
+	serving := []client.GuestState{client.StateRunning, client.StateUnhealthy, client.StateChanged, client.StateMoving, client.StateMoveBlocked, client.StateUserDataFailed, client.StateOnHold}
+	g := find.First(client.Summarize(d, t.isShadowed(d), nil), func(g client.GuestSummary) bool { return g.Contract == contract })
 	if slices.Contains(serving, g.State) || g.Status.Reason == v1alpha1.ReasonChecksPending {
 		return nil
 	}
@@ -155,7 +156,7 @@ func (t *RouteTable) guestProblems(d *Deployment, contract string) []string {
 }
 
 // CheckGateway returns an error if no gateway serves the deployment's routes.
-func CheckGateway(d *Deployment) error {
+func CheckGateway(d *client.Deployment) error {
 	switch {
 	case inKCPWorkspace(d):
 		return errors.New(noWorkspaceRoutes)
@@ -167,7 +168,7 @@ func CheckGateway(d *Deployment) error {
 	return nil
 }
 
-func inKCPWorkspace(d *Deployment) bool {
+func inKCPWorkspace(d *client.Deployment) bool {
 	return cmp.Or(d.Meta.Annotations[workspaces.Annotation], workspaces.Default) != workspaces.Default
 }
 
@@ -180,12 +181,12 @@ func (t *RouteTable) Advice() string {
 }
 
 // localGateway reports whether the gateway serves names below localhost. The port includes its colon.
-func localGateway(d *Deployment) (port string, ok bool) {
+func localGateway(d *client.Deployment) (port string, ok bool) {
 	return strings.CutPrefix(d.Status.GatewayURL, "http://*.localhost")
 }
 
 // DefaultHost returns the host of a route whose user has chosen none.
-func DefaultHost(d *Deployment) (string, error) {
+func DefaultHost(d *client.Deployment) (string, error) {
 	if err := CheckGateway(d); err != nil {
 		return "", err
 	}
@@ -198,14 +199,14 @@ func DefaultHost(d *Deployment) (string, error) {
 // EditRoutes passes the current routes to the function edit. That function changes the routes in the
 // spec of one deployment, and returns the deployment or nil. EditRoutes saves the change, and starts again
 // after a conflict.
-func (c *Client) EditRoutes(ctx context.Context, edit func(*RouteTable) (*Deployment, error)) error {
-	return c.editRouteList(ctx, edit, func(spec *v1alpha1.InfraSpec) map[string]any { return map[string]any{"routes": spec.Routes} })
+func EditRoutes(ctx context.Context, c *client.Client, edit func(*RouteTable) (*client.Deployment, error)) error {
+	return editRouteList(ctx, c, edit, func(spec *v1alpha1.InfraSpec) map[string]any { return map[string]any{"routes": spec.Routes} })
 }
 
 // editRouteList is like EditRoutes, and saves the part of the spec that the last argument selects.
-func (c *Client) editRouteList(ctx context.Context, edit func(*RouteTable) (*Deployment, error), part func(*v1alpha1.InfraSpec) map[string]any) error {
+func editRouteList(ctx context.Context, c *client.Client, edit func(*RouteTable) (*client.Deployment, error), part func(*v1alpha1.InfraSpec) map[string]any) error {
 	return retry.RetryOnConflict(routeBackoff, func() error {
-		t, err := c.Routes(ctx)
+		t, err := Routes(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -227,10 +228,10 @@ func (c *Client) editRouteList(ctx context.Context, edit func(*RouteTable) (*Dep
 
 // RevokeLink removes a link from every route of a host, and reports whether it has found one. The route of a copied
 // manifest has the same links, which would work again when that route gains the host.
-func (c *Client) RevokeLink(ctx context.Context, host, name string) (found bool, err error) {
+func RevokeLink(ctx context.Context, c *client.Client, host, name string) (found bool, err error) {
 	for ; ; found = true {
 		remains := false
-		err := c.EditRoutes(ctx, func(t *RouteTable) (*Deployment, error) {
+		err := EditRoutes(ctx, c, func(t *RouteTable) (*client.Deployment, error) {
 			for _, r := range t.Routes {
 				i := slices.IndexFunc(r.Links, func(l v1alpha1.RouteLink) bool { return l.Name == name })
 				if r.Host == host && i >= 0 {
@@ -248,7 +249,7 @@ func (c *Client) RevokeLink(ctx context.Context, host, name string) (found bool,
 
 // AwaitFirstStatus briefly waits for the first status of a new deployment, which names the gateway.
 // It ignores errors, because the caller reads the deployment again.
-func (c *Client) AwaitFirstStatus(ctx context.Context, r Reference) {
+func AwaitFirstStatus(ctx context.Context, c *client.Client, r client.Reference) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	_ = wait.ExponentialBackoffWithContext(ctx, routeBackoff, func(ctx context.Context) (bool, error) {
@@ -258,7 +259,7 @@ func (c *Client) AwaitFirstStatus(ctx context.Context, r Reference) {
 }
 
 // Store puts the route into its deployment's spec, replacing any route with the same host.
-func (r *Route) Store() *Deployment {
+func (r *Route) Store() *client.Deployment {
 	spec := r.Deployment.Spec
 	if i := slices.IndexFunc(spec.Routes, func(o v1alpha1.Route) bool { return o.Host == r.Host }); i >= 0 {
 		spec.Routes[i] = r.Route
