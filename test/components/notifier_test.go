@@ -14,6 +14,7 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
 	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
@@ -32,7 +33,7 @@ func TestFailedDeliveryAndOutage(t *testing.T) {
 	to := notifier.Receivers{URLFile: inbox.URLFile, PingURLFile: pings.URLFile}
 	c, stop := testreceiver.RunNotifier(t, d.Config, to)
 	reasons := func() (list []string) {
-		for _, p := range problem.List(api.ReadWorkspace(t.Context(), api), c.Now()) {
+		for _, p := range problem.List(diagnosis.ReadWorkspace(t.Context(), api, api), c.Now()) {
 			require.NotContains(t, p.Message, testreceiver.Token)
 			list = append(list, p.Reason)
 		}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/find"
@@ -114,7 +115,7 @@ func (l *Live) Await(ctx context.Context, ref recoverplan.Ref) (string, error) {
 func (l *Live) HasProblems(ctx context.Context, now func() time.Time) bool {
 	var problems []problem.Problem
 	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, problemsTimeout, true, func(context.Context) (bool, error) {
-		problems = problem.List(l.ReadWorkspace(ctx, l.Client), now())
+		problems = problem.List(diagnosis.ReadWorkspace(ctx, l.Client, l.Client), now())
 		return len(problems) == 0 || slices.ContainsFunc(problems, isLasting), nil
 	})
 	return len(problems) > 0

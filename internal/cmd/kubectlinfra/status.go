@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
@@ -78,7 +79,7 @@ func (f *factory) workspace(ctx context.Context) (*client.Client, *problem.Works
 	if err != nil {
 		return nil, nil, err
 	}
-	w := c.ReadWorkspace(ctx, contracts)
+	w := diagnosis.ReadWorkspace(ctx, c, contracts)
 	return c, w, nil
 }
 
@@ -104,7 +105,7 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 		if err != nil {
 			return nil, err
 		}
-		if subjects[i], err = client.FindSubject(w, r); err != nil {
+		if subjects[i], err = diagnosis.FindSubject(w, r); err != nil {
 			return nil, err
 		}
 	}
@@ -143,7 +144,7 @@ func (o *statusOptions) refreshReports(ctx context.Context, f *factory, c *clien
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	for _, warning := range contracts.RefreshReports(ctx, w, subjects, o.Clock.Now()) {
+	for _, warning := range diagnosis.RefreshReports(ctx, contracts, w, subjects, o.Clock.Now()) {
 		fmt.Fprintln(o.Err, "Warning: "+printable.Line(warning))
 	}
 	return nil
@@ -166,7 +167,7 @@ func (o *statusOptions) dismissLosses(ctx context.Context, c *client.Client, w *
 		fmt.Fprintln(o.Err, "There is no loss to dismiss. Other problems end when you remove their cause.")
 	}
 	for _, loss := range losses {
-		if err := c.Dismiss(ctx, w, &loss); err != nil {
+		if err := diagnosis.Dismiss(ctx, c, w, &loss); err != nil {
 			return err
 		}
 		fmt.Fprintf(o.Err, "Dismissed the loss of %s: %s\n", loss.Object, loss.Message)

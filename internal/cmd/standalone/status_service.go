@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
@@ -83,7 +84,7 @@ func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
 	if s.keyNeverExported, err = c.KeyNeverExported(ctx); err != nil {
 		return err
 	}
-	w := c.ReadWorkspace(ctx, c)
+	w := diagnosis.ReadWorkspace(ctx, c, c)
 	s.problems, s.notes = problem.List(w, time.Now()), problem.Notes(w, time.Now())
 	if i := slices.IndexFunc(w.Offers, func(o hosting.ComputeOffer) bool { return o.Name == name }); i >= 0 {
 		s.offer = &w.Offers[i]

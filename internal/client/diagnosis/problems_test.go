@@ -1,4 +1,4 @@
-package client
+package diagnosis
 
 import (
 	"context"
@@ -11,14 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/remote"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 )
 
 func TestOnlyAnOpenPortIsBlamedOnMemory(t *testing.T) {
-	_, key, err := GenerateSSHKey()
+	_, key, err := client.GenerateSSHKey()
 	require.NoError(t, err)
-	for want, dial := range map[string]Dialer{
+	for want, dial := range map[string]client.Dialer{
 		"cannot be reached": func(ctx context.Context, _, _ string) (net.Conn, error) { // A firewall drops the packets.
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -35,7 +36,7 @@ func TestOnlyAnOpenPortIsBlamedOnMemory(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			_, err := guestclient.Dial(ctx, guestclient.Config{HostKeys: []string{string(ssh.MarshalAuthorizedKey(key))}, DialContext: dial})
-			require.ErrorIs(t, err, ErrGuestUnreachable)
+			require.ErrorIs(t, err, client.ErrGuestUnreachable)
 			warning := explainSilence("web", "192.0.2.1:20000", err)
 			require.Contains(t, warning, want)
 			require.Equal(t, want == "memory", strings.Contains(warning, "memory"), warning)

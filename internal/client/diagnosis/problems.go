@@ -1,4 +1,4 @@
-package client
+package diagnosis
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/remote"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -24,11 +25,11 @@ import (
 
 // ReadWorkspace reads a workspace from the server's cache, so that an outage of a PDS hides nothing. The
 // second client is for the cluster that serves ComputeContracts.
-func (c *Client) ReadWorkspace(ctx context.Context, contracts *Client) *problem.Workspace {
+func ReadWorkspace(ctx context.Context, c *client.Client, contracts *client.Client) *problem.Workspace {
 	w := problem.NewWorkspace()
-	for _, k := range slices.Concat([]*Kind{AtprotoRepos}, problem.RentingKinds, problem.HostingKinds) {
+	for _, k := range slices.Concat([]*client.Kind{client.AtprotoRepos}, problem.RentingKinds, problem.HostingKinds) {
 		source := c
-		if k == ComputeContracts {
+		if k == client.ComputeContracts {
 			source = contracts
 		}
 		w.AddError(k, source.FailFast().Each(ctx, k, metav1.ListOptions{ResourceVersion: "0"}, w.Add))
@@ -37,11 +38,11 @@ func (c *Client) ReadWorkspace(ctx context.Context, contracts *Client) *problem.
 }
 
 // FindSubject returns the subject that a user's reference names. Its field Object is empty.
-func FindSubject(w *problem.Workspace, r Reference) (problem.Subject, error) {
+func FindSubject(w *problem.Workspace, r client.Reference) (problem.Subject, error) {
 	if err := w.Unread[r.Kind]; err != nil {
 		return problem.Subject{}, err
 	}
-	if r.Kind == ComputeContracts && w.Contracts[r.Name] != nil {
+	if r.Kind == client.ComputeContracts && w.Contracts[r.Name] != nil {
 		return w.SubjectOfContract(r.Name), nil
 	}
 	subject := problem.Subject{Kind: r.Kind.Name, Name: r.Name, Contract: r.Contract}
@@ -50,7 +51,7 @@ func FindSubject(w *problem.Workspace, r Reference) (problem.Subject, error) {
 			continue
 		}
 		if r.Contract != "" && d.Declared(r.Contract) == nil && !hasHistory(d, r.Contract) && !hasDeletedLoss(w, subject) {
-			return problem.Subject{}, NoSuchContract(d, fmt.Sprintf("%q", r.Contract))
+			return problem.Subject{}, client.NoSuchContract(d, fmt.Sprintf("%q", r.Contract))
 		}
 		return subject, nil
 	}
@@ -58,7 +59,7 @@ func FindSubject(w *problem.Workspace, r Reference) (problem.Subject, error) {
 		return subject, nil
 	}
 	if r.EitherKind {
-		r.Kind, r.EitherKind = EphemeralInfras, false
+		r.Kind, r.EitherKind = client.EphemeralInfras, false
 		return FindSubject(w, r)
 	}
 	return problem.Subject{}, fmt.Errorf("%q was not found: to see the names of your guests, run kubectl infra list", r.Name)
@@ -67,7 +68,7 @@ func FindSubject(w *problem.Workspace, r Reference) (problem.Subject, error) {
 func hasDeletedLoss(w *problem.Workspace, s problem.Subject) bool {
 	for i := range w.Repos {
 		for _, loss := range recovery.DeletedLosses(&w.Repos[i]) {
-			if s.Concerns(problem.Subject{Kind: Infras.Name, Name: loss.Name, Contract: loss.Contract}) {
+			if s.Concerns(problem.Subject{Kind: client.Infras.Name, Name: loss.Name, Contract: loss.Contract}) {
 				return true
 			}
 		}
@@ -76,13 +77,13 @@ func hasDeletedLoss(w *problem.Workspace, s problem.Subject) bool {
 }
 
 // hasHistory reports whether the status still mentions a contract.
-func hasHistory(d *Deployment, contract string) bool {
+func hasHistory(d *client.Deployment, contract string) bool {
 	return d.PhaseOf(contract) != "" || slices.ContainsFunc(d.Status.Losses, func(l v1alpha1.GuestLoss) bool { return l.Contract == contract })
 }
 
 // RefreshReports asks the subjects' guests for their reports, which the stored conditions repeat only for a guest
 // with checks or backups. It returns a warning for each guest that has not answered before ctx has ended, and keeps its conditions.
-func (c *Client) RefreshReports(ctx context.Context, w *problem.Workspace, subjects []problem.Subject, now time.Time) (warnings []string) {
+func RefreshReports(ctx context.Context, c *client.Client, w *problem.Workspace, subjects []problem.Subject, now time.Time) (warnings []string) {
 	var reads sync.WaitGroup
 	var mu sync.Mutex // guards warnings
 	for name, stored := range w.Contracts {
@@ -96,7 +97,7 @@ func (c *Client) RefreshReports(ctx context.Context, w *problem.Workspace, subje
 			switch report, err := c.Report(ctx, cc); {
 			case err == nil:
 				compute.ApplyReport(cc, report, now)
-			case errors.Is(err, ErrGuestUnreachable):
+			case errors.Is(err, client.ErrGuestUnreachable):
 				mu.Lock()
 				defer mu.Unlock()
 				warnings = append(warnings, explainSilence(path.Join(subject.Name, subject.Contract), cc.Status.Endpoint, err))
@@ -118,7 +119,7 @@ func explainSilence(name, endpoint string, err error) string {
 }
 
 // Dismiss stops a loss from being a problem. It updates both the server and the workspace.
-func (c *Client) Dismiss(ctx context.Context, w *problem.Workspace, p *problem.Problem) error {
+func Dismiss(ctx context.Context, c *client.Client, w *problem.Workspace, p *problem.Problem) error {
 	for i := range w.Repos {
 		if key := recovery.LossAnnotation(p.LostAward); w.Repos[i].Annotations[key] != "" {
 			delete(w.Repos[i].Annotations, key)
@@ -127,7 +128,7 @@ func (c *Client) Dismiss(ctx context.Context, w *problem.Workspace, p *problem.P
 			return err
 		}
 	}
-	i := slices.IndexFunc(w.Deployments, func(d *Deployment) bool { return d.Kind.Name == p.Kind && d.Name == p.Name })
+	i := slices.IndexFunc(w.Deployments, func(d *client.Deployment) bool { return d.Kind.Name == p.Kind && d.Name == p.Name })
 	d := w.Deployments[i]
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"uid": d.Meta.UID, "annotations": map[string]string{v1alpha1.AnnotationDismissedLosses: p.Dismissal(d)},
