@@ -37,7 +37,7 @@ func (c *Client) AddGuest(ctx context.Context, d *Deployment, serverDryRun bool)
 	if serverDryRun {
 		o.DryRun = []string{metav1.DryRunAll}
 	}
-	err = retry.RetryOnConflict(conflicts, func() error {
+	err = retry.RetryOnConflict(Conflicts, func() error {
 		old, err := c.Deployment(ctx, d.Target)
 		if err != nil {
 			return err
@@ -48,11 +48,11 @@ func (c *Client) AddGuest(ctx context.Context, d *Deployment, serverDryRun bool)
 		edited := view.AsDeployment(old.Object.DeepCopyObject())
 		spec := edited.Spec
 		spec.Contracts = append(spec.Contracts, contract)
-		spec.Secrets = restoreEntries(spec.Secrets, d.Spec.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == contract.Name })
-		spec.Backups = restoreEntries(spec.Backups, d.Spec.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == contract.Name })
-		spec.Checks = restoreEntries(spec.Checks, d.Spec.Checks, func(e v1alpha1.Check) bool { return e.Contract == contract.Name })
-		spec.Connections = restoreEntries(spec.Connections, d.Spec.Connections, func(e v1alpha1.Connection) bool { return e.From == contract.Name })
-		patch, err := diff(old, edited)
+		spec.Secrets = RestoreEntries(spec.Secrets, d.Spec.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == contract.Name })
+		spec.Backups = RestoreEntries(spec.Backups, d.Spec.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == contract.Name })
+		spec.Checks = RestoreEntries(spec.Checks, d.Spec.Checks, func(e v1alpha1.Check) bool { return e.Contract == contract.Name })
+		spec.Connections = RestoreEntries(spec.Connections, d.Spec.Connections, func(e v1alpha1.Connection) bool { return e.From == contract.Name })
+		patch, err := Diff(old, edited)
 		if err != nil {
 			return err
 		}

@@ -122,7 +122,7 @@ func awardOf(d *Deployment, contract string, guests []UnmanagedGuest) (string, e
 // this project do not name their contract. For such an award, the guest matches if the contract's
 // status refers to the guest's receipt.
 func requestedFor(d *Deployment, contract string, g UnmanagedGuest) bool {
-	if requestedPrivately(d, g.Award, contract) {
+	if RequestedPrivately(d, g.Award, contract) {
 		return true
 	}
 	record := d.Status.Record

@@ -82,7 +82,7 @@ func (c *Client) Agree(ctx context.Context, a *Agreement) error {
 		spec["backups"] = []map[string]string{{"contract": a.Contract, "recipient": a.Declared.BackupRecipient()}}
 	}
 	shown := a.Deployment
-	return retry.RetryOnConflict(conflicts, func() error {
+	return retry.RetryOnConflict(Conflicts, func() error {
 		d, err := c.Deployment(ctx, shown.Target)
 		if err != nil {
 			return err

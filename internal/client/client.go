@@ -191,8 +191,8 @@ func (c *Client) DefaultRepo(ctx context.Context) (*v1alpha1.AtprotoRepo, error)
 	return &repos.Items[i], nil
 }
 
-// ownRepos returns the names of the AtprotoRepos for which the workspace has credentials.
-func (c *Client) ownRepos(ctx context.Context) ([]string, error) {
+// OwnRepos returns the names of the AtprotoRepos for which the workspace has credentials.
+func (c *Client) OwnRepos(ctx context.Context) ([]string, error) {
 	repos, err := c.API.AtprotoRepos().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err

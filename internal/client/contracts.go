@@ -57,7 +57,7 @@ func (c *Client) ChangeContracts(ctx context.Context, t Target, change *Contract
 	var d *Deployment
 	var changed []string
 	contracts := change.Contracts
-	err := retry.RetryOnConflict(conflicts, func() (err error) {
+	err := retry.RetryOnConflict(Conflicts, func() (err error) {
 		if d, err = c.Deployment(ctx, t); err != nil {
 			return err
 		}

@@ -87,7 +87,7 @@ func (c *Client) Delete(ctx context.Context, x *Deletion, serverDryRun bool) err
 	if serverDryRun {
 		dryRun = []string{metav1.DryRunAll}
 	}
-	return retry.RetryOnConflict(conflicts, func() error {
+	return retry.RetryOnConflict(Conflicts, func() error {
 		d, err := c.Deployment(ctx, x.Deployment.Target)
 		switch {
 		case IsAbsent(err):

@@ -57,10 +57,10 @@ func EndedError(d *Deployment, contract string) error {
 		"to get a new disk, %[6]s", contract, d.Describe(), phase, why, d.Arg(), renew)
 }
 
-// requestedPrivately reports whether an award belongs to the given contract and dates from a time
+// RequestedPrivately reports whether an award belongs to the given contract and dates from a time
 // when this deployment was private. Such an award identifies the deployment by its UID. If the
 // deployment was restored from a backup, its UID from before the restore also matches.
-func requestedPrivately(d *Deployment, award recovery.Award, contract string) bool {
+func RequestedPrivately(d *Deployment, award recovery.Award, contract string) bool {
 	return award.For("", recovery.PrivateContract(d.Meta.UID, contract)) ||
 		award.For("", recovery.PrivateContract(restored.In(d.Meta.Annotations, d.Meta.Name), contract))
 }

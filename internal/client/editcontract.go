@@ -19,9 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// conflicts is the backoff for a patch that fails with a conflict. The patch is retried for a few
+// Conflicts is the backoff for a patch that fails with a conflict. The patch is retried for a few
 // seconds, because a controller may be updating the status at the same time.
-var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
+var Conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
 // editContract saves an edit of one contract. It retries if only the deployment's status or other
 // contracts have changed, but fails if the contract differs from the one that the caller has read.
@@ -35,7 +35,7 @@ func (c *Client) editContract(ctx context.Context, g DeclaredGuest, edited *v1al
 	if o.DryRun == "server" {
 		options.DryRun = []string{metav1.DryRunAll}
 	}
-	err := retry.RetryOnConflict(conflicts, func() error {
+	err := retry.RetryOnConflict(Conflicts, func() error {
 		if d.Meta.UID != g.Deployment.Meta.UID || !equality.Semantic.DeepEqual(d.Declared(g.Contract), read) {
 			return fmt.Errorf("%s has changed in the meantime: check it, and run the command again", g)
 		}
@@ -44,7 +44,7 @@ func (c *Client) editContract(ctx context.Context, g DeclaredGuest, edited *v1al
 		if o.DryRun == "client" {
 			return nil
 		}
-		patch, err := diff(d, result.Deployment)
+		patch, err := Diff(d, result.Deployment)
 		if err != nil {
 			return err
 		}
@@ -60,9 +60,9 @@ func (c *Client) editContract(ctx context.Context, g DeclaredGuest, edited *v1al
 	return result, err
 }
 
-// diff returns the patch between two versions of a deployment. The patch fails with a conflict if
+// Diff returns the patch between two versions of a deployment. The patch fails with a conflict if
 // the server no longer has the first version.
-func diff(from, to *Deployment) ([]byte, error) {
+func Diff(from, to *Deployment) ([]byte, error) {
 	original := view.AsDeployment(from.Object.DeepCopyObject())
 	original.Meta.ResourceVersion = "" // The patch therefore contains the resourceVersion.
 	before, err := json.Marshal(original.Object)
@@ -76,8 +76,8 @@ func diff(from, to *Deployment) ([]byte, error) {
 	return strategicpatch.CreateTwoWayMergePatch(before, after, from.Kind.New())
 }
 
-// restoreEntries replaces the selected entries of a list with those of its earlier version.
-func restoreEntries[T any](is, was []T, selected func(T) bool) []T {
+// RestoreEntries replaces the selected entries of a list with those of its earlier version.
+func RestoreEntries[T any](is, was []T, selected func(T) bool) []T {
 	is = slices.DeleteFunc(is, selected)
 	for _, entry := range was {
 		if selected(entry) {

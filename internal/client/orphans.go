@@ -21,7 +21,7 @@ type UnmanagedGuest struct {
 // of every account for which the workspace has credentials. The last argument is the client for the
 // cluster that serves ComputeContracts.
 func (c *Client) UnmanagedGuests(ctx context.Context, server *Client) ([]UnmanagedGuest, error) {
-	repos, err := c.ownRepos(ctx)
+	repos, err := c.OwnRepos(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/undelete"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -70,7 +71,7 @@ type hub struct {
 	hosted      map[string]*hosting.ManagedDeployment
 	// handles has an entry for each account that the page has shown. The entry is empty until a lookup succeeds.
 	handles map[string]string
-	kept    []client.KeptDisk
+	kept    []undelete.KeptDisk
 	// deleted contains the last deleted deployments, because a kept disk does not name a private deployment.
 	deleted []*client.Deployment
 	// dirty contains the deployment names whose rows are outdated. epoch counts the changes that

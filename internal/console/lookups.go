@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/undelete"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 )
 
@@ -79,13 +80,13 @@ func (h *hub) findKeptDisks(ctx context.Context) {
 	repeat(ctx, h.ended, func() bool {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		disks, err := h.Client.KeptDisks(ctx, "")
+		disks, err := undelete.KeptDisks(ctx, h.Client, "")
 		if err != nil {
 			return client.IsRefused(err)
 		}
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.kept = slices.DeleteFunc(slices.Clone(disks), func(d client.KeptDisk) bool { return d.State != recovery.DiskKept })
+		h.kept = slices.DeleteFunc(slices.Clone(disks), func(d undelete.KeptDisk) bool { return d.State != recovery.DiskKept })
 		return len(h.kept) == len(disks)
 	})
 }

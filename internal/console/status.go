@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/undelete"
 	"socialweb.computer/infra-apiserver/internal/console/web"
 )
 
@@ -65,7 +66,7 @@ func (h *hub) drainNotes() (notes []Problem) {
 // keptNotes describes all kept disks in one note, because every deleted guest can leave a disk.
 func (h *hub) keptNotes() []Problem {
 	var count int
-	var first *client.KeptDisk
+	var first *undelete.KeptDisk
 	for i := range h.kept {
 		if disk := &h.kept[i]; disk.KeptUntil.After(h.Clock.Now()) {
 			if count++; first == nil || disk.KeptUntil.Before(first.KeptUntil) {

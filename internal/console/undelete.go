@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/undelete"
 )
 
 // maxUndeleteActions limits the buttons in the note about kept disks.
@@ -39,7 +40,7 @@ func (s *Server) undelete(ctx context.Context, r *ActionRequest) (*Result, error
 		return nil, failf(http.StatusUnprocessableEntity, "the key %.100q and the value %.100q do not name a contract and an award: reload the page", r.Key, r.Value)
 	}
 	var messages strings.Builder
-	_, _, err = s.opts.Client.Undelete(ctx, client.UndeleteOptions{
+	_, _, err = undelete.Run(ctx, s.opts.Client, undelete.Options{
 		Target: ref.Target, Contract: ref.Contract, Award: r.Value, NoWait: true, Messages: &messages, Clock: s.opts.Clock,
 	})
 	for line := range strings.Lines(messages.String()) {

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/undelete"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -22,7 +23,7 @@ import (
 
 // newUndelete returns `kubectl infra undelete`.
 func newUndelete(f *factory, s Streams) *cobra.Command {
-	u := client.UndeleteOptions{Messages: s.Err, Clock: s.Clock}
+	u := undelete.Options{Messages: s.Err, Clock: s.Clock}
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "undelete [(NAME | TYPE/NAME) [CONTRACT]]",
@@ -68,9 +69,9 @@ func newUndelete(f *factory, s Streams) *cobra.Command {
 }
 
 // runUndelete restores a guest and prints the result. If several disks match, it lists them.
-func runUndelete(ctx context.Context, c *client.Client, o client.UndeleteOptions, s Streams) error {
-	t, contracts, err := c.Undelete(ctx, o)
-	if ambiguous, ok := errors.AsType[*client.AmbiguousDiskError](err); ok {
+func runUndelete(ctx context.Context, c *client.Client, o undelete.Options, s Streams) error {
+	t, contracts, err := undelete.Run(ctx, c, o)
+	if ambiguous, ok := errors.AsType[*undelete.AmbiguousDiskError](err); ok {
 		return cmp.Or(printKeptDisks(s.Err, s.Clock.Now(), ambiguous.Disks, []*client.Deployment{ambiguous.Deployment}, nil), err)
 	}
 	for _, contract := range contracts {
@@ -85,7 +86,7 @@ func (f *factory) listKeptDisks(ctx context.Context, s Streams) error {
 	if err != nil {
 		return err
 	}
-	disks, err := c.KeptDisks(ctx, "")
+	disks, err := undelete.KeptDisks(ctx, c, "")
 	if err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (f *factory) listKeptDisks(ctx context.Context, s Streams) error {
 	return printKeptDisks(s.Out, s.Clock.Now(), disks, deployments, f.clusterIdentities().Handles(ctx, hosts))
 }
 
-func printKeptDisks(w io.Writer, now time.Time, disks []client.KeptDisk, deployments []*client.Deployment, handles map[string]string) error {
+func printKeptDisks(w io.Writer, now time.Time, disks []undelete.KeptDisk, deployments []*client.Deployment, handles map[string]string) error {
 	rows := [][]string{{"AWARD", "NAME", "CONTRACT", "HOST", "SIZE", "CREATED", "ENDED", "KEPT UNTIL"}}
 	for i := range disks {
 		disk := &disks[i]

@@ -18,6 +18,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/undelete"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -148,7 +149,7 @@ func TestUndeleteContinuesAfterAnInterruption(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 	defer cancel()
-	_, undeleted, err := c.Undelete(ctx, client.UndeleteOptions{Target: client.Target{Kind: client.Infras, Name: "db"}, Messages: io.Discard, Clock: clock.RealClock{}})
+	_, undeleted, err := undelete.Run(ctx, c, undelete.Options{Target: client.Target{Kind: client.Infras, Name: "db"}, Messages: io.Discard, Clock: clock.RealClock{}})
 	require.NoError(t, err)
 	require.Equal(t, []string{"vm"}, undeleted)
 	w.wantFile("db", "db")

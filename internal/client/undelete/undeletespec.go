@@ -1,4 +1,4 @@
-package client
+package undelete
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -18,7 +19,7 @@ import (
 // lastDeletion narrows disks, which are sorted newest first, to the last deletion of their Infra. It
 // returns one disk of that deletion, and the awards of the others. If the Infra exists again and has
 // ended a guest since, all disks remain.
-func lastDeletion(d *Deployment, disks []KeptDisk) (chosen []KeptDisk, siblings []string) {
+func lastDeletion(d *client.Deployment, disks []KeptDisk) (chosen []KeptDisk, siblings []string) {
 	last := slices.IndexFunc(disks, func(disk KeptDisk) bool { return !disk.Tombstone.DeletedAt.IsZero() })
 	if last < 0 || last > 0 && d != nil {
 		return disks, nil
@@ -50,7 +51,7 @@ func (u *undeletion) restoreInfra(ctx context.Context, infra *v1alpha1.Infra) er
 func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpec) error {
 	contract := find.First(was.Contracts, func(c v1alpha1.Contract) bool { return c.Name == u.Contract })
 	contract.State = v1alpha1.ContractStaged
-	return retry.RetryOnConflict(conflicts, func() error {
+	return retry.RetryOnConflict(client.Conflicts, func() error {
 		d, err := u.client.Deployment(ctx, u.Target)
 		if err != nil || d.Declared(u.Contract) != nil {
 			return err
@@ -58,21 +59,21 @@ func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpe
 		edited := view.AsDeployment(d.Object.DeepCopyObject())
 		spec := edited.Spec
 		spec.Contracts = append(spec.Contracts, contract)
-		spec.Secrets = restoreEntries(spec.Secrets, was.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == u.Contract })
-		spec.Backups = restoreEntries(spec.Backups, was.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == u.Contract })
-		spec.Checks = restoreEntries(spec.Checks, was.Checks, func(e v1alpha1.Check) bool { return e.Contract == u.Contract })
-		spec.Approvals = restoreEntries(spec.Approvals, was.Approvals, func(e v1alpha1.ContractApproval) bool { return e.Contract == u.Contract })
-		spec.Connections = restoreEntries(spec.Connections, was.Connections, func(e v1alpha1.Connection) bool {
+		spec.Secrets = client.RestoreEntries(spec.Secrets, was.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == u.Contract })
+		spec.Backups = client.RestoreEntries(spec.Backups, was.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == u.Contract })
+		spec.Checks = client.RestoreEntries(spec.Checks, was.Checks, func(e v1alpha1.Check) bool { return e.Contract == u.Contract })
+		spec.Approvals = client.RestoreEntries(spec.Approvals, was.Approvals, func(e v1alpha1.ContractApproval) bool { return e.Contract == u.Contract })
+		spec.Connections = client.RestoreEntries(spec.Connections, was.Connections, func(e v1alpha1.Connection) bool {
 			declared := edited.Declared(e.From) != nil && edited.Declared(e.To) != nil
 			return declared && (e.From == u.Contract || e.To == u.Contract)
 		})
-		spec.Routes = restoreEntries(spec.Routes, was.Routes, func(e v1alpha1.Route) bool {
+		spec.Routes = client.RestoreEntries(spec.Routes, was.Routes, func(e v1alpha1.Route) bool {
 			return e.Contract == u.Contract && !slices.ContainsFunc(d.Spec.Routes, func(r v1alpha1.Route) bool { return r.Host == e.Host })
 		})
-		spec.TCPRoutes = restoreEntries(spec.TCPRoutes, was.TCPRoutes, func(e v1alpha1.TCPRoute) bool {
+		spec.TCPRoutes = client.RestoreEntries(spec.TCPRoutes, was.TCPRoutes, func(e v1alpha1.TCPRoute) bool {
 			return e.Contract == u.Contract && !d.HasHost(tcproute.Key(e.Listen))
 		})
-		patch, err := diff(d, edited)
+		patch, err := client.Diff(d, edited)
 		if err == nil {
 			_, err = u.client.Patch(ctx, u.Target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
 		}

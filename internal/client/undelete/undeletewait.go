@@ -1,4 +1,4 @@
-package client
+package undelete
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -27,7 +28,7 @@ const (
 //
 // Users often undelete immediately after an accidental deletion. Without this wait, the newest disk
 // would not be listed yet, and an older disk could be chosen.
-func (u *undeletion) settled(ctx context.Context) (d *Deployment, err error) {
+func (u *undeletion) settled(ctx context.Context) (d *client.Deployment, err error) {
 	err = u.poll(ctx, "the guests of "+u.Target.Describe()+" to end", func(ctx context.Context) (bool, error) {
 		if d, err = u.client.Deployment(ctx, u.Target); apierrors.IsNotFound(err) {
 			return true, nil
@@ -61,15 +62,15 @@ func (u *undeletion) settleOwner(ctx context.Context) error {
 		return nil
 	}
 	owner, other := metav1.GetControllerOf(cc), *u
-	if other.Target, other.Contract = (Target{Kind: Infras, Name: owner.Name}), cc.Labels[v1alpha1.LabelContract]; owner.Kind == EphemeralInfras.Name {
-		other.Target.Kind = EphemeralInfras
+	if other.Target, other.Contract = (client.Target{Kind: client.Infras, Name: owner.Name}), cc.Labels[v1alpha1.LabelContract]; owner.Kind == client.EphemeralInfras.Name {
+		other.Target.Kind = client.EphemeralInfras
 	}
 	_, err = other.settled(ctx)
 	return err
 }
 
 // ending reports whether a deployment may be about to end a guest of the contract.
-func (u *undeletion) ending(d *Deployment) bool {
+func (u *undeletion) ending(d *client.Deployment) bool {
 	ends := func(r v1alpha1.ContractRequest) bool {
 		i, phase := slices.Index(d.ContractNames(), r.Contract), d.PhaseOf(r.Contract)
 		unwanted := i < 0 || d.Spec.Contracts[i].State != v1alpha1.ContractRequested

@@ -1,4 +1,4 @@
-package client
+package undelete
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -25,9 +26,9 @@ import (
 // unnamedContract is the name for a recreated contract whose original name is unknown.
 const unnamedContract = "main"
 
-// UndeleteOptions selects a kept disk and the contract that receives its guest.
-type UndeleteOptions struct {
-	Target Target
+// Options selects a kept disk and the contract that receives its guest.
+type Options struct {
+	Target client.Target
 	// EitherKind is true if the user gave no type. See Reference.
 	EitherKind bool
 	// MayBeMistyped is true if the target's name could be a misspelled type. A missing deployment is
@@ -49,26 +50,26 @@ type UndeleteOptions struct {
 
 // undeletion restores one guest from a kept disk.
 type undeletion struct {
-	UndeleteOptions
-	client *Client
+	Options
+	client *client.Client
 	// siblings lists the awards of the other guests that the same deletion has ended.
 	siblings []string
 	// replaced is the award of the guest that Replace has ended.
 	replaced string
 }
 
-// Undelete restores a guest from a kept disk, or all guests of a deleted Infra, and waits until they are
+// Run restores a guest from a kept disk, or all guests of a deleted Infra, and waits until they are
 // deployed. It returns the deployment and the contracts that received a guest, even with an error. They
 // can differ from the deployment and the contract in the options.
-func (c *Client) Undelete(ctx context.Context, o UndeleteOptions) (t Target, contracts []string, err error) {
-	u := &undeletion{UndeleteOptions: o, client: c}
+func Run(ctx context.Context, c *client.Client, o Options) (t client.Target, contracts []string, err error) {
+	u := &undeletion{Options: o, client: c}
 	if err = u.run(ctx); err == nil {
 		contracts = []string{u.Contract}
 	} else if u.replaced != "" {
 		err = fmt.Errorf("%w; %s", err, u.undoReplace(ctx))
 	}
 	for _, o.Award = range u.siblings {
-		_, more, failed := c.Undelete(ctx, o)
+		_, more, failed := Run(ctx, c, o)
 		contracts, err = append(contracts, more...), errors.Join(err, failed)
 	}
 	return u.Target, contracts, err
@@ -86,7 +87,7 @@ func (u *undeletion) undoReplace(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
 	fmt.Fprintln(u.Messages, "The undelete has failed, so the guest that it ended is being undeleted")
-	undo := &undeletion{UndeleteOptions: u.UndeleteOptions, client: u.client}
+	undo := &undeletion{Options: u.Options, client: u.client}
 	undo.Award = u.replaced
 	if err := undo.run(ctx); err != nil {
 		return fmt.Sprintf("%s, which has just failed: %v", remedy, err)
@@ -98,7 +99,7 @@ func (u *undeletion) undoReplace(ctx context.Context) string {
 type AmbiguousDiskError struct {
 	Disks []KeptDisk
 	// Deployment is nil if the deployment does not exist.
-	Deployment *Deployment
+	Deployment *client.Deployment
 	selection  string
 	// nameless is true if the disks belonged to private deployments, whose names are not recorded.
 	nameless bool
@@ -123,18 +124,18 @@ func (u *undeletion) chooseKind(ctx context.Context) error {
 	if !u.EitherKind {
 		return nil
 	}
-	d, err := u.client.Find(ctx, Reference{Target: u.Target, EitherKind: true})
-	if err != nil && !IsAbsent(err) || d != nil && d.Kind == Infras {
+	d, err := u.client.Find(ctx, client.Reference{Target: u.Target, EitherKind: true})
+	if err != nil && !client.IsAbsent(err) || d != nil && d.Kind == client.Infras {
 		return err
 	}
-	disks, err := u.client.KeptDisks(ctx, u.Award)
+	disks, err := KeptDisks(ctx, u.client, u.Award)
 	if err != nil {
 		return err
 	}
-	hasDisk := func(t Target, d *Deployment) bool {
+	hasDisk := func(t client.Target, d *client.Deployment) bool {
 		return slices.ContainsFunc(disks, func(disk KeptDisk) bool { return disk.contractIn(t, d, u.Contract) != "" })
 	}
-	if job := (Target{Kind: EphemeralInfras, Name: u.Target.Name}); !hasDisk(u.Target, nil) && (hasDisk(job, d) || d != nil && u.Award == "") {
+	if job := (client.Target{Kind: client.EphemeralInfras, Name: u.Target.Name}); !hasDisk(u.Target, nil) && (hasDisk(job, d) || d != nil && u.Award == "") {
 		u.Target = job
 	}
 	return nil
@@ -165,8 +166,8 @@ func (u *undeletion) run(ctx context.Context) error {
 	if name := u.holder(ctx, d, disk); name != "" {
 		return u.finish(ctx, name) // An earlier run has undeleted the disk, or has begun to.
 	}
-	if u.Target.Kind == EphemeralInfras && (d == nil || view.HasEnded(d)) {
-		u.Target.Kind = Infras
+	if u.Target.Kind == client.EphemeralInfras && (d == nil || view.HasEnded(d)) {
+		u.Target.Kind = client.Infras
 		fmt.Fprintf(u.Messages, "Warning: ephemeralinfra %s has ended, so the guest returns in %s, which has no deadline\n", u.Target.Name, u.Target.Describe())
 		if d, err = u.settled(ctx); err != nil {
 			return err
@@ -176,13 +177,13 @@ func (u *undeletion) run(ctx context.Context) error {
 }
 
 // bind gives the disk to the contract. A dry run comes first, so that a refusal leaves the deployment unchanged.
-func (u *undeletion) bind(ctx context.Context, d *Deployment, disk *KeptDisk) error {
+func (u *undeletion) bind(ctx context.Context, d *client.Deployment, disk *KeptDisk) error {
 	api, subresource := u.client.Recovery(), recovery.SubresourceUndelete
 	request := recovery.AdoptRequest{Award: disk.Key, Kind: u.Target.Kind.Name, Name: u.Target.Name, Contract: u.Contract, DryRun: true}
 	response, err := api.Undelete(ctx, disk.repo, subresource, request)
-	if refusal := err; IsRefused(refusal) { // An administrator requires no tombstone.
+	if refusal := err; client.IsRefused(refusal) { // An administrator requires no tombstone.
 		subresource = recovery.SubresourceAdopt
-		if response, err = api.Undelete(ctx, disk.repo, subresource, request); IsRefused(err) && !IsNotServed(refusal) {
+		if response, err = api.Undelete(ctx, disk.repo, subresource, request); client.IsRefused(err) && !client.IsNotServed(refusal) {
 			return refusal
 		}
 	}
@@ -207,7 +208,7 @@ func (u *undeletion) bind(ctx context.Context, d *Deployment, disk *KeptDisk) er
 
 // interrupted returns the ComputeContract of a guest that an earlier command has undeleted without
 // requesting its contract. The list of kept disks cannot tell, because the new award may be unpublished.
-func (u *undeletion) interrupted(ctx context.Context, d *Deployment) string {
+func (u *undeletion) interrupted(ctx context.Context, d *client.Deployment) string {
 	if d == nil || u.Award != "" {
 		return ""
 	}
@@ -231,7 +232,7 @@ func (u *undeletion) interrupted(ctx context.Context, d *Deployment) string {
 // holder checks whether an earlier undelete has already assigned the disk to the contract's
 // ComputeContract. If so, it returns the name of that ComputeContract. Otherwise it returns an
 // empty string.
-func (u *undeletion) holder(ctx context.Context, d *Deployment, disk *KeptDisk) string {
+func (u *undeletion) holder(ctx context.Context, d *client.Deployment, disk *KeptDisk) string {
 	if d == nil || disk.State != recovery.DiskInUse {
 		return ""
 	}
@@ -273,13 +274,13 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 }
 
 // findDisk returns the single disk that the options select. The deployment is nil if it does not exist.
-func (u *undeletion) findDisk(ctx context.Context, d *Deployment) (disk *KeptDisk, err error) {
+func (u *undeletion) findDisk(ctx context.Context, d *client.Deployment) (disk *KeptDisk, err error) {
 	if err := u.settleOwner(ctx); err != nil {
 		return nil, err
 	}
 	var matches, private []KeptDisk
 	err = u.poll(ctx, "the host to confirm that the guest has ended", func(ctx context.Context) (bool, error) {
-		if matches, err = u.client.KeptDisks(ctx, u.Award); err != nil {
+		if matches, err = KeptDisks(ctx, u.client, u.Award); err != nil {
 			return false, err
 		}
 		private = slices.DeleteFunc(slices.Clone(matches), func(disk KeptDisk) bool {
@@ -310,7 +311,7 @@ func (u *undeletion) findDisk(ctx context.Context, d *Deployment) (disk *KeptDis
 }
 
 // contractFor returns the name of the contract that gets the disk.
-func (u *undeletion) contractFor(d *Deployment, disk *KeptDisk) (string, error) {
+func (u *undeletion) contractFor(d *client.Deployment, disk *KeptDisk) (string, error) {
 	name := cmp.Or(u.Contract, disk.contractIn(u.Target, d, ""))
 	if s := disk.Subject; name == "" && s != nil && s.Record != "" {
 		name = s.Contract
@@ -322,7 +323,7 @@ func (u *undeletion) contractFor(d *Deployment, disk *KeptDisk) (string, error) 
 }
 
 // prepareContract ensures that the contract exists, has no guest and is not requesting a guest.
-func (u *undeletion) prepareContract(ctx context.Context, d *Deployment, disk *KeptDisk) error {
+func (u *undeletion) prepareContract(ctx context.Context, d *client.Deployment, disk *KeptDisk) error {
 	contract := disk.Contract
 	contract.Name, contract.State = u.Contract, v1alpha1.ContractStaged
 	if d == nil {

@@ -1,9 +1,10 @@
-package client
+package undelete
 
 import (
 	"context"
 	"slices"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -16,8 +17,8 @@ type KeptDisk struct {
 }
 
 // KeptDisks lists the kept disks of the workspace's accounts. If award is not empty, it returns that award's disk.
-func (c *Client) KeptDisks(ctx context.Context, award string) ([]KeptDisk, error) {
-	repos, err := c.ownRepos(ctx)
+func KeptDisks(ctx context.Context, c *client.Client, award string) ([]KeptDisk, error) {
+	repos, err := c.OwnRepos(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -39,15 +40,15 @@ func (c *Client) KeptDisks(ctx context.Context, award string) ([]KeptDisk, error
 // recordTarget returns the deployment that the disk was rented for. It derives the deployment from
 // the record URI in the disk's award. The boolean is false for a private deployment, which has no
 // record.
-func (k *KeptDisk) recordTarget() (t Target, ok bool) {
+func (k *KeptDisk) recordTarget() (t client.Target, ok bool) {
 	if k.Subject == nil || k.Subject.Record == "" {
-		return Target{}, false
+		return client.Target{}, false
 	}
 	_, key := market.SplitURI(k.Subject.Record)
 	if key.Collection == lexicons.EphemeralInfra {
-		return Target{Kind: EphemeralInfras, Name: key.RKey}, true
+		return client.Target{Kind: client.EphemeralInfras, Name: key.RKey}, true
 	}
-	return Target{Kind: Infras, Name: key.RKey}, true
+	return client.Target{Kind: client.Infras, Name: key.RKey}, true
 }
 
 // contractIn returns the name of the contract that last used the disk. It returns an empty string
@@ -57,10 +58,10 @@ func (k *KeptDisk) recordTarget() (t Target, ok bool) {
 // The award of a private deployment contains only a digest of the contract's name. To recover the
 // name, contractIn compares that digest with the digests of known names. It tries the name of each
 // contract in d, and then the last argument.
-func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string {
+func (k *KeptDisk) contractIn(t client.Target, d *client.Deployment, candidate string) string {
 	named, public := k.recordTarget()
 	switch {
-	case t == Target{Kind: Infras, Name: k.Tombstone.Name}:
+	case t == client.Target{Kind: client.Infras, Name: k.Tombstone.Name}:
 		return k.Tombstone.Contract
 	case public && (named == t || d != nil && d.Status.Record != nil && d.Status.Record.URI == k.Subject.Record):
 		return k.Subject.Contract
@@ -68,7 +69,7 @@ func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string 
 		return ""
 	}
 	for _, name := range append(d.ContractNames(), candidate) {
-		if requestedPrivately(d, k.Award, name) {
+		if client.RequestedPrivately(d, k.Award, name) {
 			return name
 		}
 	}
@@ -78,7 +79,7 @@ func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string 
 // LastUse returns the deployment and the contract that last used the disk. Both are formatted as
 // command-line arguments. The boolean is false if the disk's deployment was private, has no
 // tombstone, and is not in the given list.
-func (k *KeptDisk) LastUse(deployments []*Deployment) (name, contract string, known bool) {
+func (k *KeptDisk) LastUse(deployments []*client.Deployment) (name, contract string, known bool) {
 	if t := k.Tombstone; t.Name != "" {
 		return t.Name, t.Contract, true
 	}
@@ -95,7 +96,7 @@ func (k *KeptDisk) LastUse(deployments []*Deployment) (name, contract string, kn
 
 // LastUseAmong is like LastUse, but also asks the other disks of the same contract. A tombstone names only the last
 // disk of a contract, and not those that a resize or a restore has left.
-func (k *KeptDisk) LastUseAmong(disks []KeptDisk, deployments []*Deployment) (name, contract string, known bool) {
+func (k *KeptDisk) LastUseAmong(disks []KeptDisk, deployments []*client.Deployment) (name, contract string, known bool) {
 	name, contract, known = k.LastUse(deployments)
 	for i := 0; i < len(disks) && !known && k.Subject != nil; i++ {
 		if disks[i].For(k.Subject.Record, k.Subject.Contract) {
