@@ -32,7 +32,7 @@ func recordsObstacle(cc *v1alpha1.ComputeContract) string {
 
 // outageReported reports whether an AtprotoRepo or one of its ComputeContracts has noticed an outage. It ignores what it cannot read.
 func (c *Client) outageReported(ctx context.Context, name string) bool {
-	repo, err := c.repo(ctx, name)
+	repo, err := c.Repo(ctx, name)
 	if err == nil && meta.IsStatusConditionFalse(repo.Status.Conditions, v1alpha1.ConditionReachable) {
 		return true
 	}

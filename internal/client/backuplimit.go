@@ -34,7 +34,7 @@ func raiseLimit(data *v1alpha1.ContractData, bytes int64) {
 func (c *Client) SetBackupLimit(ctx context.Context, g DeclaredGuest, limit *resource.Quantity, o *DataOptions) (*DataResult, error) {
 	edited := g.Deployment.Declared(g.Contract).DeepCopy()
 	edited.Data.MaxSize = limit
-	result, err := c.editContract(ctx, g, edited, o)
+	result, err := c.EditContract(ctx, g, edited, o)
 	if err != nil {
 		return nil, err
 	}

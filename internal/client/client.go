@@ -124,7 +124,7 @@ func (c *Client) Deployment(ctx context.Context, t Target) (*Deployment, error) 
 	return view.AsDeployment(obj), nil
 }
 
-func (c *Client) repo(ctx context.Context, name string) (*v1alpha1.AtprotoRepo, error) {
+func (c *Client) Repo(ctx context.Context, name string) (*v1alpha1.AtprotoRepo, error) {
 	return c.API.AtprotoRepos().Get(ctx, name, metav1.GetOptions{})
 }
 

@@ -23,9 +23,9 @@ import (
 // seconds, because a controller may be updating the status at the same time.
 var Conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
-// editContract saves an edit of one contract. It retries if only the deployment's status or other
+// EditContract saves an edit of one contract. It retries if only the deployment's status or other
 // contracts have changed, but fails if the contract differs from the one that the caller has read.
-func (c *Client) editContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions) (*DataResult, error) {
+func (c *Client) EditContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions) (*DataResult, error) {
 	d, read := g.Deployment, g.Deployment.Declared(g.Contract)
 	result := &DataResult{Deployment: d, Changed: !equality.Semantic.DeepEqual(read, edited)}
 	if !result.Changed {

@@ -81,7 +81,7 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 			return nil, err
 		}
 	}
-	result, err := c.editContract(ctx, g, edited, o)
+	result, err := c.EditContract(ctx, g, edited, o)
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +202,7 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 			return nil, err
 		}
 	}
-	result, err := c.editContract(ctx, g, edited, o)
+	result, err := c.EditContract(ctx, g, edited, o)
 	if err != nil {
 		return nil, fmt.Errorf("the contract was not reverted, so run the command again: %w", err)
 	}

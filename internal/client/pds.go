@@ -38,7 +38,7 @@ func (c *Client) PDSes(ctx context.Context) (map[string]string, error) {
 
 // PDSOf returns the base URL of the PDS that an AtprotoRepo uses.
 func (c *Client) PDSOf(ctx context.Context, repo string) (string, error) {
-	r, err := c.repo(ctx, repo)
+	r, err := c.Repo(ctx, repo)
 	if err != nil {
 		return "", err
 	}

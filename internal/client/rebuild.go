@@ -90,7 +90,7 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLos
 	if err != nil {
 		return nil, err
 	}
-	repo, err := c.repo(ctx, offer.Spec.RepoRef.Name)
+	repo, err := c.Repo(ctx, offer.Spec.RepoRef.Name)
 	if err != nil {
 		return nil, err
 	}

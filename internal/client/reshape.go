@@ -34,7 +34,7 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 			return nil, err
 		}
 	}
-	result, err := c.editContract(ctx, g, edited, o)
+	result, err := c.EditContract(ctx, g, edited, o)
 	if err != nil {
 		return nil, err
 	}
@@ -50,6 +50,6 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 func (c *Client) SetDataPaths(ctx context.Context, g DeclaredGuest, paths []string, o *DataOptions) (*Deployment, error) {
 	edited := g.Deployment.Declared(g.Contract).DeepCopy()
 	edited.Data.Paths = paths
-	result, err := c.editContract(ctx, g, edited, o)
+	result, err := c.EditContract(ctx, g, edited, o)
 	return result.Deployment, err
 }

@@ -78,7 +78,7 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *Data
 			return nil, err
 		}
 	}
-	result, err := c.editContract(ctx, g, edited, o)
+	result, err := c.EditContract(ctx, g, edited, o)
 	if err != nil {
 		return nil, err
 	}

@@ -197,7 +197,7 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 			return nil, err
 		}
 	}
-	result, err := c.editContract(ctx, g, edited, o)
+	result, err := c.EditContract(ctx, g, edited, o)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 	err = c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) { return restoreOf(p, stored) })
 	if errors.Is(err, errNoSuchBackup) && result.Changed { // The value would block the contract's next guest.
 		quiet := &DataOptions{FieldManager: o.FieldManager}
-		if _, failed := c.editContract(ctx, DeclaredGuest{result.Deployment, g.Contract}, p.Spec, quiet); failed != nil {
+		if _, failed := c.EditContract(ctx, DeclaredGuest{result.Deployment, g.Contract}, p.Spec, quiet); failed != nil {
 			return nil, fmt.Errorf("%w; remove data.from from the contract, because it could not be reverted: %w", err, failed)
 		}
 		return nil, fmt.Errorf("%w; the contract was reverted", err)

@@ -139,7 +139,7 @@ func (c *Client) returnToPrevious(ctx context.Context, p *GuestPair, o *DataOpti
 		p, view.ShortID(previous.Backup)); err != nil {
 		return nil, err
 	}
-	result, err := c.editContract(ctx, p.DeclaredGuest, edited, o)
+	result, err := c.EditContract(ctx, p.DeclaredGuest, edited, o)
 	if err != nil {
 		return nil, err
 	}

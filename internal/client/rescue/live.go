@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/adoption"
 	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/problem"
@@ -50,7 +51,7 @@ func (l *Live) Run(ctx context.Context, step recoverplan.Step, from string) (err
 	case recoverplan.CompleteInfra:
 		return l.complete(ctx, step.Infra)
 	case recoverplan.Adopt:
-		return c.Adopt(ctx, c, target, step.Contract, client.AdoptOptions{Award: step.Award, Force: true})
+		return adoption.Adopt(ctx, c, c, target, step.Contract, adoption.AdoptOptions{Award: step.Award, Force: true})
 	case recoverplan.Stage:
 		return l.stage(ctx, step.Ref)
 	case recoverplan.Request:

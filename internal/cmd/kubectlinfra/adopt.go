@@ -7,11 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/adoption"
 )
 
 // newAdopt returns `kubectl infra adopt`.
 func newAdopt(f *factory, s Streams) *cobra.Command {
-	var o client.AdoptOptions
+	var o adoption.AdoptOptions
 	cmd := &cobra.Command{
 		Use:   "adopt (NAME | TYPE/NAME) [CONTRACT]",
 		Short: "Bind an orphaned guest to a contract",
@@ -28,7 +29,7 @@ func newAdopt(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.Adopt(cmd.Context(), contracts, g.Deployment.Target, g.Contract, o); err != nil {
+			if err := adoption.Adopt(cmd.Context(), c, contracts, g.Deployment.Target, g.Contract, o); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(s.Out, "%s contract/%s adopted and requested\n", g.Deployment.Target, g.Contract)

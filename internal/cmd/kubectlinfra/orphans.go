@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/adoption"
 	"socialweb.computer/infra-apiserver/internal/market"
 )
 
@@ -32,7 +32,7 @@ func newOrphans(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			guests, err := c.UnmanagedGuests(cmd.Context(), contracts)
+			guests, err := adoption.UnmanagedGuests(cmd.Context(), c, contracts)
 			if err != nil {
 				return err
 			}
@@ -41,12 +41,12 @@ func newOrphans(f *factory, s Streams) *cobra.Command {
 				for i := range guests {
 					bidders[i] = guests[i].Bidder
 				}
-				if slices.ContainsFunc(guests, func(g client.UnmanagedGuest) bool { return c.Inherited(cmd.Context(), g) }) {
+				if slices.ContainsFunc(guests, func(g adoption.UnmanagedGuest) bool { return adoption.Inherited(cmd.Context(), c, g) }) {
 					fmt.Fprintln(s.Err, "This list includes guests from before a takeover. Do not release one that the previous installation still uses.")
 				}
 				return printOrphans(s, guests, f.clusterIdentities().Handles(cmd.Context(), bidders))
 			}
-			orphan, err := client.FindAward(guests, release)
+			orphan, err := adoption.FindAward(guests, release)
 			if err != nil {
 				return err
 			}
@@ -62,7 +62,7 @@ func newOrphans(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func printOrphans(s Streams, guests []client.UnmanagedGuest, handles map[string]string) error {
+func printOrphans(s Streams, guests []adoption.UnmanagedGuest, handles map[string]string) error {
 	now := s.Clock.Now()
 	header := []string{"AWARD", "REPO", "RECORD", "CONTRACT", "BIDDER", "PRICE", "AGE"}
 	ours, others := [][]string{header}, [][]string{append(slices.Clone(header), "HEARTBEAT")}

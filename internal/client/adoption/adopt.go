@@ -1,4 +1,4 @@
-package client
+package adoption
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -32,16 +33,16 @@ type AdoptOptions struct {
 
 // Adopt binds an orphan to a contract, and sets the contract's state to Requested. The argument
 // "contracts" is the client for the cluster that serves ComputeContracts.
-func (c *Client) Adopt(ctx context.Context, contracts *Client, t Target, contract string, o AdoptOptions) error {
+func Adopt(ctx context.Context, c *client.Client, contracts *client.Client, t client.Target, contract string, o AdoptOptions) error {
 	d, err := c.Deployment(ctx, t)
 	if err != nil {
 		return err
 	}
 	i := slices.Index(d.ContractNames(), contract)
 	if i < 0 {
-		return NoSuchContract(d, strconv.Quote(contract))
+		return client.NoSuchContract(d, strconv.Quote(contract))
 	}
-	guests, err := c.UnmanagedGuests(ctx, contracts)
+	guests, err := UnmanagedGuests(ctx, c, contracts)
 	if err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func (c *Client) Adopt(ctx context.Context, contracts *Client, t Target, contrac
 	if s := orphan.Subject; !o.Force && s != nil && s.Record != "" && (d.Status.Record == nil || !orphan.For(d.Status.Record.URI, contract)) {
 		return fmt.Errorf("award %q was requested for contract %q of %s: adopt it there, or use --force", award, s.Contract, s.Record)
 	}
-	withdrawn, err := c.withdrawForOrphan(ctx, contracts, DeclaredGuest{d, contract})
+	withdrawn, err := withdrawForOrphan(ctx, c, contracts, client.DeclaredGuest{Deployment: d, Contract: contract})
 	if err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func (c *Client) Adopt(ctx context.Context, contracts *Client, t Target, contrac
 }
 
 // withdrawForOrphan stages a contract whose request only waits because its backups name an orphan.
-func (c *Client) withdrawForOrphan(ctx context.Context, contracts *Client, g DeclaredGuest) (bool, error) {
+func withdrawForOrphan(ctx context.Context, c *client.Client, contracts *client.Client, g client.DeclaredGuest) (bool, error) {
 	p, err := contracts.Pair(ctx, g)
 	if err != nil || p.Current == nil {
 		return false, err
@@ -88,12 +89,12 @@ func (c *Client) withdrawForOrphan(ctx context.Context, contracts *Client, g Dec
 	}
 	staged := p.Spec.DeepCopy()
 	staged.State = v1alpha1.ContractStaged
-	if _, err := c.editContract(ctx, g, staged, &DataOptions{}); err != nil {
+	if _, err := c.EditContract(ctx, g, staged, &client.DataOptions{}); err != nil {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	err = Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+	err = client.Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		d, err := c.Deployment(ctx, g.Deployment.Target)
 		return err == nil && !slices.ContainsFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == g.Contract }), err
 	})
@@ -105,7 +106,7 @@ func (c *Client) withdrawForOrphan(ctx context.Context, contracts *Client, g Dec
 
 // awardOf returns the award of the orphan that was requested for a contract. It fails unless
 // exactly one orphan matches.
-func awardOf(d *Deployment, contract string, guests []UnmanagedGuest) (string, error) {
+func awardOf(d *client.Deployment, contract string, guests []UnmanagedGuest) (string, error) {
 	var matches []string
 	for _, g := range guests {
 		if requestedFor(d, contract, g) {
@@ -121,8 +122,8 @@ func awardOf(d *Deployment, contract string, guests []UnmanagedGuest) (string, e
 // requestedFor reports whether a guest was requested for a contract. Awards from older versions of
 // this project do not name their contract. For such an award, the guest matches if the contract's
 // status refers to the guest's receipt.
-func requestedFor(d *Deployment, contract string, g UnmanagedGuest) bool {
-	if RequestedPrivately(d, g.Award, contract) {
+func requestedFor(d *client.Deployment, contract string, g UnmanagedGuest) bool {
+	if client.RequestedPrivately(d, g.Award, contract) {
 		return true
 	}
 	record := d.Status.Record
@@ -137,10 +138,10 @@ func requestedFor(d *Deployment, contract string, g UnmanagedGuest) bool {
 }
 
 // awaitAdopted waits until the deployment shows the adopted guest as deployed.
-func awaitAdopted(ctx context.Context, c *Client, t Target, contract, award string, timeout time.Duration) error {
+func awaitAdopted(ctx context.Context, c *client.Client, t client.Target, contract, award string, timeout time.Duration) error {
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := Poll(waiting, 250*time.Millisecond, func(ctx context.Context) (bool, error) {
+	err := client.Poll(waiting, 250*time.Millisecond, func(ctx context.Context) (bool, error) {
 		d, err := c.Deployment(ctx, t)
 		if err != nil {
 			return false, err

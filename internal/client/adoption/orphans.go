@@ -1,4 +1,4 @@
-package client
+package adoption
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 )
 
@@ -20,7 +21,7 @@ type UnmanagedGuest struct {
 // UnmanagedGuests returns the guests that have an award but no ComputeContract. It reads the awards
 // of every account for which the workspace has credentials. The last argument is the client for the
 // cluster that serves ComputeContracts.
-func (c *Client) UnmanagedGuests(ctx context.Context, server *Client) ([]UnmanagedGuest, error) {
+func UnmanagedGuests(ctx context.Context, c *client.Client, server *client.Client) ([]UnmanagedGuest, error) {
 	repos, err := c.OwnRepos(ctx)
 	if err != nil {
 		return nil, err
@@ -45,11 +46,11 @@ func (c *Client) UnmanagedGuests(ctx context.Context, server *Client) ([]Unmanag
 }
 
 // Inherited reports whether a guest is known to be an orphan that another installation requested before a takeover.
-func (c *Client) Inherited(ctx context.Context, g UnmanagedGuest) bool {
+func Inherited(ctx context.Context, c *client.Client, g UnmanagedGuest) bool {
 	if !g.Ours {
 		return false
 	}
-	repo, err := c.repo(ctx, g.Repo)
+	repo, err := c.Repo(ctx, g.Repo)
 	return err == nil && string(repo.UID) != g.Holder
 }
 
