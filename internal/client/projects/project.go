@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/find"
@@ -66,7 +67,7 @@ func ReadProject(ctx context.Context, c *client.Client, name, namespace string) 
 		p.Infra, p.SecretRef.Namespace = d, cmp.Or(bound.Namespace, namespace)
 	}
 	var err error
-	if p.Secret, err = c.Secret(ctx, p.SecretRef); err != nil {
+	if p.Secret, err = secrets.Read(ctx, c, p.SecretRef); err != nil {
 		return nil, err
 	} else if p.Secret == nil {
 		return p, nil
@@ -95,9 +96,9 @@ func (p *Project) Has(data map[string][]byte) bool {
 
 // WriteProjectSecret saves the Secret's data. It fails if the Secret has changed since the project was read.
 func WriteProjectSecret(ctx context.Context, c *client.Client, p *Project, data map[string][]byte, serverDryRun bool) error {
-	secret, request := p.SecretWith(data), c.API.RESTClient().Post().AbsPath(client.SecretPath(p.SecretRef))
+	secret, request := p.SecretWith(data), c.API.RESTClient().Post().AbsPath(secrets.SecretPath(p.SecretRef))
 	if p.Secret != nil {
-		secret.ObjectMeta, request = *p.Secret.ObjectMeta.DeepCopy(), c.API.RESTClient().Put().AbsPath(client.SecretPath(p.SecretRef), secret.Name)
+		secret.ObjectMeta, request = *p.Secret.ObjectMeta.DeepCopy(), c.API.RESTClient().Put().AbsPath(secrets.SecretPath(p.SecretRef), secret.Name)
 		secret.Labels[labelCredentials] = "true"
 	}
 	body, err := json.Marshal(secret)

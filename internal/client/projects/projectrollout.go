@@ -9,6 +9,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
+	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -95,7 +96,7 @@ func (p *liveProject) Confirm(ctx context.Context) error {
 	if _, err := updatableGuest(ctx, p.Options.Contracts, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}); err != nil {
 		return err
 	}
-	if p.stored.Secret, err = p.Client.Secret(ctx, p.stored.SecretRef); err != nil {
+	if p.stored.Secret, err = secrets.Read(ctx, p.Client, p.stored.SecretRef); err != nil {
 		return err
 	}
 	if !p.stored.Has(p.deployed) && (p.stored.Secret != nil || p.deployed != nil) {

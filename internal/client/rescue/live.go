@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -15,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/adoption"
 	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
+	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/find"
@@ -34,6 +36,16 @@ type Live struct {
 	repo   string
 	offer  *Offer
 	infras []v1alpha1.Infra
+}
+
+// Secret implements Installation.
+func (l *Live) Secret(ctx context.Context, ref v1alpha1.SecretReference) (*corev1.Secret, error) {
+	return secrets.Read(ctx, l.Client, ref)
+}
+
+// CreateSecret implements Installation.
+func (l *Live) CreateSecret(ctx context.Context, secret *corev1.Secret, dryRun bool) error {
+	return secrets.Create(ctx, l.Client, secret, dryRun)
 }
 
 // Run implements Installation.

@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
@@ -54,7 +55,7 @@ func (p *Plan) checkSecrets(ctx context.Context) error {
 		}
 		if report := p.report(item.Ref); report != nil && report.SecretForbidden && item.State != recoverplan.InPlace {
 			p.obstructf("the controller may not read the Secret %s; to allow that, run these commands with its service account:\n%s",
-				ref.Name, client.GrantSecretCommands(ref))
+				ref.Name, secrets.GrantSecretCommands(ref))
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -44,7 +45,7 @@ func agree(ctx context.Context, f *factory, args []string, yes bool, s Streams) 
 	if err != nil {
 		return err
 	}
-	a, err := contracts.Agreement(ctx, g)
+	a, err := secrets.ReadAgreement(ctx, contracts, g)
 	if err != nil {
 		return err
 	}
@@ -62,7 +63,7 @@ func agree(ctx context.Context, f *factory, args []string, yes bool, s Streams) 
 		fmt.Fprintln(s.Err, "\nNothing was approved. To approve this, repeat the command with --yes.")
 		return nil
 	}
-	if err := c.Agree(ctx, a); err != nil {
+	if err := secrets.Agree(ctx, c, a); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(s.Out, "\n%s contract/%s agreed\n", g.Deployment.Target, g.Contract)
@@ -71,7 +72,7 @@ func agree(ctx context.Context, f *factory, args []string, yes bool, s Streams) 
 
 // showAgreement prints the fields of a contract that determine who can read its Secret, and who can
 // read or delete its backups.
-func showAgreement(s Streams, a *client.Agreement) error {
+func showAgreement(s Streams, a *secrets.Agreement) error {
 	c := a.Declared
 	or := func(values []string, otherwise string) string {
 		if len(values) == 0 {

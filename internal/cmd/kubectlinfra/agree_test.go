@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -22,7 +23,7 @@ func testAgreeAfterAConflict(t *testing.T, p plugin) {
 		c, err := client.New(config)
 		require.NoError(t, err)
 		d := view.AsDeployment(p.get(t, name))
-		return c.Agree(t.Context(), &client.Agreement{DeclaredGuest: client.DeclaredGuest{Deployment: d, Contract: "a"}, Declared: d.Declared("a")})
+		return secrets.Agree(t.Context(), c, &secrets.Agreement{DeclaredGuest: client.DeclaredGuest{Deployment: d, Contract: "a"}, Declared: d.Declared("a")})
 	}
 	require.NoError(t, agreeAfter(func() {
 		p.observe(t, name, func(s *v1alpha1.InfraStatus) { s.ObservedGeneration++ })

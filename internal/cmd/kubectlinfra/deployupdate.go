@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/client/routing"
+	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
@@ -170,7 +171,7 @@ func (r *deployRun) secretProblem(ctx context.Context, d *client.Deployment) err
 		return fmt.Errorf("the guest lacks the project's Secret: %s", printable.Line(problem.Message))
 	}
 	return fmt.Errorf("%s\nTo let the controller read the Secret, run these commands with its service account, and then deploy again:\n%s",
-		printable.Line(problem.Message), client.GrantSecretCommands(ref))
+		printable.Line(problem.Message), secrets.GrantSecretCommands(ref))
 }
 
 func (r *deployRun) restoreAdvice() string {

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
+	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
@@ -51,7 +52,7 @@ func newLogin(f *factory, s Streams) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				where, save = "Secret "+secret, func(session []byte) error { return c.SaveSession(ctx, namespace, name, session) }
+				where, save = "Secret "+secret, func(session []byte) error { return secrets.SaveSession(ctx, c, namespace, name, session) }
 			}
 			if err := save(nil); err != nil {
 				return fmt.Errorf("cannot write %s: %w", where, err)

@@ -1,4 +1,4 @@
-package client
+package secrets
 
 import (
 	"bytes"
@@ -8,11 +8,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 // SaveSession writes an OAuth session to a Secret. If session is nil, SaveSession only performs a
 // dry run.
-func (c *Client) SaveSession(ctx context.Context, namespace, name string, session []byte) error {
+func SaveSession(ctx context.Context, c *client.Client, namespace, name string, session []byte) error {
 	send := func(r *rest.Request, data map[string]any) error {
 		body, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]string{"name": name}, "data": data})
 		if err != nil {

@@ -1,4 +1,4 @@
-package client
+package secrets
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -18,7 +19,7 @@ import (
 
 // Agreement is what a user approves for one contract.
 type Agreement struct {
-	DeclaredGuest
+	client.DeclaredGuest
 	// Declared is the contract as the spec declares it.
 	Declared *v1alpha1.Contract
 	// Secret and Backup are the contract's entries in spec.secrets and spec.backups. They may be nil.
@@ -30,9 +31,9 @@ type Agreement struct {
 	Connections []v1alpha1.Connection
 }
 
-// Agreement returns what the user can approve for a contract. The receiver must be the client that
+// ReadAgreement returns what the user can approve for a contract. The receiver must be the client that
 // serves ComputeContracts.
-func (c *Client) Agreement(ctx context.Context, g DeclaredGuest) (*Agreement, error) {
+func ReadAgreement(ctx context.Context, c *client.Client, g client.DeclaredGuest) (*Agreement, error) {
 	d := g.Deployment
 	a := &Agreement{DeclaredGuest: g, Declared: d.Declared(g.Contract), Backup: d.Spec.BackupOf(g.Contract)}
 	if secret := find.First(d.Spec.Secrets, func(s v1alpha1.ContractSecret) bool { return s.Contract == g.Contract }); secret.Contract != "" {
@@ -41,7 +42,7 @@ func (c *Client) Agreement(ctx context.Context, g DeclaredGuest) (*Agreement, er
 	a.Connections = slices.DeleteFunc(slices.Clone(d.Spec.Connections), func(c v1alpha1.Connection) bool { return c.From != g.Contract && c.To != g.Contract })
 	switch {
 	case a.Declared == nil:
-		return nil, NoSuchContract(d, fmt.Sprintf("%q", g.Contract))
+		return nil, client.NoSuchContract(d, fmt.Sprintf("%q", g.Contract))
 	case a.Secret == nil && a.Backup == nil && len(a.Connections)+len(a.Declared.SSHAuthorizedKeys) == 0:
 		return nil, fmt.Errorf("%s has no Secret, backups, connections or SSH keys, so there is nothing to approve", g)
 	case a.Backup == nil:
@@ -73,7 +74,7 @@ func (a *Agreement) approval() v1alpha1.ContractApproval {
 
 // Agree approves a contract's SSH keys, and the recipients of its Secret, backups and connections. It fails if the
 // deployment's spec has changed since the Agreement was read.
-func (c *Client) Agree(ctx context.Context, a *Agreement) error {
+func Agree(ctx context.Context, c *client.Client, a *Agreement) error {
 	spec := map[string]any{"approvals": []v1alpha1.ContractApproval{a.approval()}}
 	if a.Secret != nil {
 		spec["secrets"] = []map[string]string{{"contract": a.Contract, "recipient": a.Declared.Recipient()}}
@@ -82,7 +83,7 @@ func (c *Client) Agree(ctx context.Context, a *Agreement) error {
 		spec["backups"] = []map[string]string{{"contract": a.Contract, "recipient": a.Declared.BackupRecipient()}}
 	}
 	shown := a.Deployment
-	return retry.RetryOnConflict(Conflicts, func() error {
+	return retry.RetryOnConflict(client.Conflicts, func() error {
 		d, err := c.Deployment(ctx, shown.Target)
 		if err != nil {
 			return err

@@ -1,4 +1,4 @@
-package client
+package secrets
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -18,8 +19,8 @@ func SecretPath(ref v1alpha1.SecretReference) string {
 	return "/api/v1/namespaces/" + cmp.Or(ref.Namespace, metav1.NamespaceDefault) + "/secrets"
 }
 
-// Secret returns nil if the Secret does not exist.
-func (c *Client) Secret(ctx context.Context, ref v1alpha1.SecretReference) (secret *corev1.Secret, _ error) {
+// Read returns nil if the Secret does not exist.
+func Read(ctx context.Context, c *client.Client, ref v1alpha1.SecretReference) (secret *corev1.Secret, _ error) {
 	result := c.API.RESTClient().Get().AbsPath(SecretPath(ref), ref.Name).Do(ctx)
 	if err := result.Error(); apierrors.IsNotFound(err) {
 		return nil, nil
@@ -31,8 +32,8 @@ func (c *Client) Secret(ctx context.Context, ref v1alpha1.SecretReference) (secr
 	return secret, err
 }
 
-// CreateSecret never replaces a Secret.
-func (c *Client) CreateSecret(ctx context.Context, secret *corev1.Secret, dryRun bool) error {
+// Create never replaces a Secret.
+func Create(ctx context.Context, c *client.Client, secret *corev1.Secret, dryRun bool) error {
 	body, err := json.Marshal(secret)
 	if err != nil {
 		return err
