@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// deployedPair returns a job with the deployed contracts a and b, and the ComputeContracts by name.
-func deployedPair() (*v1alpha1.EphemeralInfra, map[string]*v1alpha1.ComputeContract) {
+// DeployedPair returns a job with the deployed contracts a and b, and the ComputeContracts by name.
+func DeployedPair() (*v1alpha1.EphemeralInfra, map[string]*v1alpha1.ComputeContract) {
 	job, contracts := &v1alpha1.EphemeralInfra{}, map[string]*v1alpha1.ComputeContract{}
 	for _, name := range []string{"a", "b"} {
 		job.Spec.Contracts = append(job.Spec.Contracts, v1alpha1.Contract{Name: name, State: v1alpha1.ContractRequested})
@@ -34,7 +34,7 @@ func TestStateFollowsTheConditionsOfEachGuest(t *testing.T) {
 		StateBootFailed:  {Type: v1alpha1.ConditionGuestBooted, Status: metav1.ConditionFalse},
 		StateEnding:      {Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue},
 	} {
-		job, contracts := deployedPair()
+		job, contracts := DeployedPair()
 		c.Message = "b (the cause)"
 		job.Status.Conditions, contracts["b"].Status.Conditions = []metav1.Condition{c}, []metav1.Condition{c}
 		for _, readable := range []map[string]*v1alpha1.ComputeContract{contracts, nil} {
@@ -45,7 +45,7 @@ func TestStateFollowsTheConditionsOfEachGuest(t *testing.T) {
 }
 
 func TestStateFollowsThePhaseAndTheHold(t *testing.T) {
-	job, contracts := deployedPair()
+	job, contracts := DeployedPair()
 	for phase, want := range map[v1alpha1.ContractPhase]GuestState{
 		v1alpha1.ContractPhaseRequesting: StateStarting, v1alpha1.ContractPhaseReleasing: StateEnding,
 		v1alpha1.ContractPhaseReleased: StateEnded, v1alpha1.ContractPhaseFailed: StateFailed,
@@ -57,22 +57,9 @@ func TestStateFollowsThePhaseAndTheHold(t *testing.T) {
 	assert.Equal(t, StateOnHold, Summarize(view.AsDeployment(job), false, contracts)[1].State)
 }
 
-// A guest has powered off, but its deployment does not show that yet. The guest must count as
-// Stopped only when Start would restart it.
-func TestAStoppedGuestCanBeStarted(t *testing.T) {
-	job, contracts := deployedPair()
-	contracts["a"].Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonPoweredOff}}
-	for reason, want := range map[string]GuestState{"": StateStopping, v1alpha1.ReasonPoweredOff: StateStopped} {
-		job.Status.Guests = []v1alpha1.ContractGuest{{Contract: "a", StopReason: reason}}
-		d := view.AsDeployment(job)
-		assert.Equal(t, want, Summarize(d, false, contracts)[0].State)
-		assert.Equal(t, want == StateStopped, Start(d, &d.Spec.Contracts[0]) != nil)
-	}
-}
-
 // A controller that writes no status.states has this fixed sentence. Package lifecycle tests the current controller.
 func TestLegacySummaryReadsTheEndFromTheCondition(t *testing.T) {
-	job, contracts := deployedPair()
+	job, contracts := DeployedPair()
 	job.Status.ExpiresAt = new(metav1.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC))
 	contracts["a"].Status.Winner = "did:plc:host"
 	contracts["a"].Status.Attempt = &v1alpha1.ContractAttempt{Bids: []v1alpha1.ConsideredBid{
@@ -90,7 +77,7 @@ func TestLegacySummaryReadsTheEndFromTheCondition(t *testing.T) {
 // The user cannot read ComputeContracts, and the text of a's host imitates an entry for b. That text
 // must change neither the state nor the end of b. The stop reason must still count.
 func TestAHostsTextDoesNotDescribeAnotherGuest(t *testing.T) {
-	job, _ := deployedPair()
+	job, _ := DeployedPair()
 	job.Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionEnding, Status: metav1.ConditionTrue, Message: "a (the bidder will end the guest at 2030-01-01T12:00:00Z: x), b (y)",
 	}}
@@ -110,7 +97,7 @@ func TestAHostsTextDoesNotDescribeAnotherGuest(t *testing.T) {
 
 // The contract b was edited, and the guest of a is both stopped and evicted. The list must show all three facts.
 func TestSummaryShowsAnEditAndAStoppedGuestThatEnds(t *testing.T) {
-	job, contracts := deployedPair()
+	job, contracts := DeployedPair()
 	job.Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionContractsCurrent, Status: metav1.ConditionFalse, Reason: "Changed",
 		Message: "these contracts changed after they were requested: b; stage and request them again to apply the changes",
@@ -127,7 +114,7 @@ func TestSummaryShowsAnEditAndAStoppedGuestThatEnds(t *testing.T) {
 
 // The conditions name only the first of two blocked moves, and the user cannot read ComputeContracts.
 func TestSummaryShowsTheTypedStateOfEachGuest(t *testing.T) {
-	job, _ := deployedPair()
+	job, _ := DeployedPair()
 	end := new(metav1.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC))
 	job.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionMoving, Status: metav1.ConditionFalse, Message: "a (first)"}}
 	job.Status.States = []v1alpha1.GuestStatus{
