@@ -21,8 +21,8 @@ import (
 // outageProbeTimeout is how long a PDS that has failed may take to show that it is back.
 const outageProbeTimeout = 3 * time.Second
 
-// recordsObstacle says why the records of a ComputeContract cannot be written, or returns "". The contract may be nil.
-func recordsObstacle(cc *v1alpha1.ComputeContract) string {
+// RecordsObstacle says why the records of a ComputeContract cannot be written, or returns "". The contract may be nil.
+func RecordsObstacle(cc *v1alpha1.ComputeContract) string {
 	failure := compute.Condition(cc, v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse)
 	if failure == nil {
 		return ""
@@ -43,8 +43,8 @@ func (c *Client) outageReported(ctx context.Context, name string) bool {
 	})
 }
 
-// checkAccount returns an error if a request to a guest's host is known to be impossible now. The guest may be nil.
-func (c *Client) checkAccount(ctx context.Context, guest *v1alpha1.ComputeContract) error {
+// CheckAccount returns an error if a request to a guest's host is known to be impossible now. The guest may be nil.
+func (c *Client) CheckAccount(ctx context.Context, guest *v1alpha1.ComputeContract) error {
 	if guest == nil || guest.Status.Attempt == nil {
 		return nil
 	}
@@ -65,5 +65,5 @@ func (c *Client) checkAccount(ctx context.Context, guest *v1alpha1.ComputeContra
 
 // MoveUnderWay reports whether a contract has a replacement, other than one that cannot get a guest until an outage has ended.
 func (p *GuestPair) MoveUnderWay() bool {
-	return p.Next != nil && (view.GuestExists(p.Next) || recordsObstacle(p.Next) == "")
+	return p.Next != nil && (view.GuestExists(p.Next) || RecordsObstacle(p.Next) == "")
 }

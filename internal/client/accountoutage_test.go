@@ -17,6 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/projects"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -69,8 +70,8 @@ func newOutageWorld(t *testing.T) *outageWorld {
 	return w
 }
 
-func (w *outageWorld) change(ctx context.Context, edit client.ContractEdit) (any, error) {
-	return w.client.ChangeContracts(ctx, w.Deployment.Target, &client.ContractChange{
+func (w *outageWorld) change(ctx context.Context, edit provision.ContractEdit) (any, error) {
+	return provision.ChangeContracts(ctx, w.client, w.Deployment.Target, &provision.ContractChange{
 		Edit: edit, All: true, Confirm: func(context.Context, *client.Deployment, []string) error { return nil },
 	})
 }
@@ -82,8 +83,8 @@ func TestKnownOutageOfThePDSRefusesChanges(t *testing.T) {
 		"restore": func(w *outageWorld) (any, error) { return w.client.Restore(ctx, w.DeclaredGuest, "none", w.options) },
 		"resize":  func(w *outageWorld) (any, error) { return w.client.Resize(ctx, w.DeclaredGuest, larger, w.options) },
 		"move":    func(w *outageWorld) (any, error) { return w.client.Move(ctx, w.DeclaredGuest, "did:plc:b", w.options) },
-		"restart": func(w *outageWorld) (any, error) { return w.change(ctx, client.Restart) },
-		"stop":    func(w *outageWorld) (any, error) { return w.change(ctx, client.Stop) },
+		"restart": func(w *outageWorld) (any, error) { return w.change(ctx, provision.Restart) },
+		"stop":    func(w *outageWorld) (any, error) { return w.change(ctx, provision.Stop) },
 		"deploy": func(w *outageWorld) (any, error) {
 			edited := w.Spec.DeepCopy()
 			edited.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
@@ -106,7 +107,7 @@ func TestKnownOutageOfThePDSRefusesChanges(t *testing.T) {
 func TestPendingStopCanBeWithdrawnWithoutThePDS(t *testing.T) {
 	w := newOutageWorld(t)
 	w.Spec.PowerState = v1alpha1.PowerStopped
-	_, err := w.change(t.Context(), client.Start)
+	_, err := w.change(t.Context(), provision.Start)
 	require.NoError(t, err)
 }
 
@@ -117,7 +118,7 @@ func TestWaitsNameThePDS(t *testing.T) {
 	w.Current.Status.Conditions[0].Message = "cannot reach the PDS"
 	for name, await := range map[string]func(context.Context, func(string)) error{
 		"power": func(ctx context.Context, show func(string)) error {
-			return w.client.AwaitPower(ctx, "current", w.Current.Spec.Power(), show)
+			return provision.AwaitPower(ctx, w.client, "current", w.Current.Spec.Power(), show)
 		},
 		"replacement": func(ctx context.Context, show func(string)) error {
 			w.down.Store(false) // The change is saved, but the requester has not reached the PDS yet.
@@ -147,7 +148,7 @@ func TestOutageThatOnlyAnotherGuestHasNoticedIsKnown(t *testing.T) {
 	w.reported.Store(false)
 	w.Next.Status.Attempt = w.Current.Status.Attempt
 	w.Next.Status.Conditions = client.Failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
-	_, err := w.change(t.Context(), client.Restart)
+	_, err := w.change(t.Context(), provision.Restart)
 	require.ErrorContains(t, err, "nothing was changed")
 }
 

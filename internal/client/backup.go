@@ -78,7 +78,7 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 	if err := o.allowDrop(ctx, p, token); err != nil {
 		return nil, err
 	}
-	if err := o.instruct(ctx, p.Current, key, token); err != nil || !o.Wait || o.IsDryRun() {
+	if err := o.Instruct(ctx, p.Current, key, token); err != nil || !o.Wait || o.IsDryRun() {
 		return nil, err
 	}
 	p, err = c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
@@ -92,7 +92,7 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 			}
 			return Progress{ready: true}, nil
 		}
-		if transfer, ok := transferOf(p.Current); ok {
+		if transfer, ok := TransferOf(p.Current); ok {
 			return transfer, nil
 		}
 		return Progress{Step: "Waiting for the backup to start"}, p.CheckBackup()
@@ -128,7 +128,7 @@ func (o *DataOptions) allowDrop(ctx context.Context, p *GuestPair, token string)
 		"Do not continue while you are copying or restoring the storage, because a file that has not arrived yet counts as lost.", p); err != nil {
 		return err
 	}
-	return o.instruct(ctx, p.Current, annotation.DropDamagedBackups, token)
+	return o.Instruct(ctx, p.Current, annotation.DropDamagedBackups, token)
 }
 
 // CheckBackup returns an error if the contract's guest cannot take a manual backup now.

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// limitForDisk returns the data.maxSize that suits a guest's disk, or 0 if the host chooses the disk.
-func limitForDisk(size *v1alpha1.ComputeResources) int64 {
+// LimitForDisk returns the data.maxSize that suits a guest's disk, or 0 if the host chooses the disk.
+func LimitForDisk(size *v1alpha1.ComputeResources) int64 {
 	if size == nil || size.Storage == nil {
 		return 0
 	}
@@ -21,10 +21,10 @@ func limitForDisk(size *v1alpha1.ComputeResources) int64 {
 // limitFollowsDisk reports whether data.maxSize is unset, or has the value that the contract's disk has given it.
 func limitFollowsDisk(c *v1alpha1.Contract) bool {
 	limit := c.Data.SizeLimit()
-	return c.Data.MaxSize == nil || limit > v1alpha1.DefaultBackupMaxSize && limit == limitForDisk(c.Resources)
+	return c.Data.MaxSize == nil || limit > v1alpha1.DefaultBackupMaxSize && limit == LimitForDisk(c.Resources)
 }
 
-func raiseLimit(data *v1alpha1.ContractData, bytes int64) {
+func RaiseLimit(data *v1alpha1.ContractData, bytes int64) {
 	if bytes > data.SizeLimit() {
 		data.MaxSize = units.Bytes(bytes)
 	}

@@ -42,9 +42,9 @@ func (o *DataOptions) confirm(ctx context.Context, format string, args ...any) e
 	return o.Confirm(ctx, fmt.Sprintf(format, args...))
 }
 
-// instruct sets an annotation that instructs the controllers. An empty value removes the annotation.
+// Instruct sets an annotation that instructs the controllers. An empty value removes the annotation.
 // A dry run sends nothing.
-func (o *DataOptions) instruct(ctx context.Context, cc *v1alpha1.ComputeContract, annotation, value string) error {
+func (o *DataOptions) Instruct(ctx context.Context, cc *v1alpha1.ComputeContract, annotation, value string) error {
 	if o.IsDryRun() {
 		return nil
 	}

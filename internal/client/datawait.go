@@ -95,8 +95,8 @@ func (c *Client) CachedPair(ctx context.Context, g DeclaredGuest, contracts *Cli
 	return contracts.Pair(ctx, g)
 }
 
-// transferOf describes the transfer that is running for a guest. The boolean is false if there is none.
-func transferOf(cc *v1alpha1.ComputeContract) (Progress, bool) {
+// TransferOf describes the transfer that is running for a guest. The boolean is false if there is none.
+func TransferOf(cc *v1alpha1.ComputeContract) (Progress, bool) {
 	t := compute.Data(cc).Progress
 	if t == nil {
 		return Progress{}, false
@@ -132,7 +132,7 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	conditions := cc.Status.Conditions
 	configured := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigured)
 	exists, lacksData := view.GuestExists(cc), cc.Spec.Data != nil && !compute.Claimed(cc)
-	transfer, transferring := transferOf(cc)
+	transfer, transferring := TransferOf(cc)
 	switch failure := compute.DataFailure(conditions, v1alpha1.ConditionRestored); {
 	case configured != nil && configured.Status == metav1.ConditionFalse && cc.Status.HeldAt != nil:
 		return Progress{}, fmt.Errorf("the new guest's user data failed: %s", printable.Line(configured.Message))
@@ -200,7 +200,7 @@ func replacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 			return blocked(d.ConditionMessage(kind)), nil
 		}
 	}
-	if transfer, ok := transferOf(p.Current); ok {
+	if transfer, ok := TransferOf(p.Current); ok {
 		return transfer, nil
 	}
 	if slices.ContainsFunc(slices.Concat(d.Status.Requests, d.Status.Replacements), func(r v1alpha1.ContractRequest) bool {
@@ -240,7 +240,7 @@ func handoverOf(p *GuestPair) (Progress, error) {
 
 // progressOfOldGuest describes the backups of a move. It returns its argument if there is nothing to report.
 func (p *GuestPair) progressOfOldGuest(otherwise Progress) Progress {
-	if transfer, ok := transferOf(p.Current); ok {
+	if transfer, ok := TransferOf(p.Current); ok {
 		return transfer
 	}
 	old := compute.Data(p.Current)

@@ -11,17 +11,17 @@ import (
 
 // Goal is a state of a deployment that a caller can wait for.
 type Goal struct {
-	deleted bool
-	// contract is the name of the contract that must reach the goal's phase or be deleted. If it is
+	Deleted bool
+	// Contract is the name of the contract that must reach the goal's phase or be deleted. If it is
 	// empty, the goal applies to the deployment itself.
-	contract string
+	Contract string
 	phase    string
 	// If the "guest" field is true, the phase is ignored. Instead, the goal is reached when the
 	// contract has a guest or is no longer waiting for one.
 	guest bool
-	// custom is optional. If it is set, it decides whether the goal is reached, and the phase is
+	// Custom is optional. If it is set, it decides whether the goal is reached, and the phase is
 	// ignored. It is called each time the deployment changes.
-	custom func(*Deployment) (reached bool, err error)
+	Custom func(*Deployment) (reached bool, err error)
 }
 
 // These lists contain the phases that a goal can name.
@@ -51,8 +51,8 @@ func ParseGoals(wanted []string, contract string) ([]Goal, error) {
 		if goals[i], err = parseGoal(w); err != nil {
 			return nil, err
 		}
-		if goals[i].deleted {
-			goals[i].contract = contract
+		if goals[i].Deleted {
+			goals[i].Contract = contract
 		}
 	}
 	return goals, nil
@@ -60,7 +60,7 @@ func ParseGoals(wanted []string, contract string) ([]Goal, error) {
 
 func parseGoal(wanted string) (Goal, error) {
 	if strings.EqualFold(wanted, "delete") {
-		return Goal{deleted: true}, nil
+		return Goal{Deleted: true}, nil
 	}
 	what, phase, found := strings.Cut(wanted, "=")
 	contract, ofContract := strings.CutPrefix(what, "contract/")
@@ -77,17 +77,17 @@ func parseGoal(wanted string) (Goal, error) {
 	}
 	g := Goal{phase: phases[at]}
 	if ofContract {
-		g.contract = contract
+		g.Contract = contract
 	}
 	return g, nil
 }
 
 // check returns an error if the goal names a contract that the deployment does not have.
 func (g Goal) check(d *Deployment) error {
-	if g.contract == "" || g.deleted || d.HasContract(g.contract) {
+	if g.Contract == "" || g.Deleted || d.HasContract(g.Contract) {
 		return nil
 	}
-	return NoSuchContract(d, fmt.Sprintf("%q", g.contract))
+	return NoSuchContract(d, fmt.Sprintf("%q", g.Contract))
 }
 
 // unreachable returns an error if the goal cannot be reached unless the user edits the deployment.
@@ -99,7 +99,7 @@ func (g Goal) unreachable(d *Deployment) error {
 	}
 	for i := range d.Spec.Contracts {
 		c := &d.Spec.Contracts[i]
-		if (g.contract == "" || g.contract == c.Name) && c.State == v1alpha1.ContractRequested {
+		if (g.Contract == "" || g.Contract == c.Name) && c.State == v1alpha1.ContractRequested {
 			if err := EndedError(d, c.Name); err != nil {
 				return err
 			}
@@ -112,16 +112,16 @@ func (g Goal) unreachable(d *Deployment) error {
 // for an earlier generation.
 func (g Goal) reached(d *Deployment) bool {
 	if g.guest {
-		return !d.AwaitsGuest(g.contract)
+		return !d.AwaitsGuest(g.Contract)
 	}
-	if g.deleted {
-		return g.contract != "" && !d.HasContract(g.contract)
+	if g.Deleted {
+		return g.Contract != "" && !d.HasContract(g.Contract)
 	}
 	if d.Status.ObservedGeneration != 0 && d.Status.ObservedGeneration < d.Meta.Generation {
 		return false
 	}
-	if g.contract != "" {
-		return string(d.PhaseOf(g.contract)) == g.phase
+	if g.Contract != "" {
+		return string(d.PhaseOf(g.Contract)) == g.phase
 	}
 	return string(d.Status.Phase) == g.phase
 }

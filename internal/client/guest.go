@@ -51,7 +51,7 @@ func (c *Client) Guest(ctx context.Context, contracts *Client, r Reference, cont
 		return nil, err
 	}
 	d, err := c.FindDeclared(ctx, r)
-	if IsAbsent(err) && !r.typed && r.Contract == "" {
+	if IsAbsent(err) && !r.Typed && r.Contract == "" {
 		return nil, fmt.Errorf("%w; %s", err, ListAdvice)
 	}
 	if err != nil {

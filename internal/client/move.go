@@ -71,7 +71,7 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 	edited := p.Spec.DeepCopy()
 	edited.BidderDIDs = []string{host}
 	if !there && !slices.Equal(p.Spec.BidderDIDs, edited.BidderDIDs) {
-		if err := o.Contracts.checkAccount(ctx, p.Current); err != nil {
+		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
 		if err := c.checkOwnDisk(ctx, edited, p.dataToMove(), o); err != nil {
@@ -124,7 +124,7 @@ func (c *Client) awaitReplacement(ctx context.Context, p *GuestPair, result *Dat
 		return nil
 	}
 	if p.Running() && p.Current.Annotations[v1alpha1.AnnotationAbortedMove] != "" { // An aborted move restarts only on request.
-		if err := o.instruct(ctx, p.Current, v1alpha1.AnnotationAbortedMove, ""); err != nil {
+		if err := o.Instruct(ctx, p.Current, v1alpha1.AnnotationAbortedMove, ""); err != nil {
 			return err
 		}
 	}
@@ -213,14 +213,14 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 
 func (o *DataOptions) instructAbort(ctx context.Context, old *v1alpha1.ComputeContract, next v1alpha1.ContractRequest) error {
 	if compute.MoveForced(old, next.UID) && !o.Force { // A forced rollback does not force its abort.
-		if err := o.instruct(ctx, old, v1alpha1.AnnotationForceMove, ""); err != nil {
+		if err := o.Instruct(ctx, old, v1alpha1.AnnotationForceMove, ""); err != nil {
 			return err
 		}
 	}
-	if err := o.instruct(ctx, old, v1alpha1.AnnotationAbortMove, next.ComputeContract); err != nil || !o.Force {
+	if err := o.Instruct(ctx, old, v1alpha1.AnnotationAbortMove, next.ComputeContract); err != nil || !o.Force {
 		return err
 	}
-	return o.instruct(ctx, old, v1alpha1.AnnotationForceMove, string(next.UID))
+	return o.Instruct(ctx, old, v1alpha1.AnnotationForceMove, string(next.UID))
 }
 
 func (o *DataOptions) warnReverted(fields []string) {
@@ -312,7 +312,7 @@ func (p *GuestPair) withOutage(progress Progress) Progress {
 	if progress.ready || progress.blocked || progress.Bytes > 0 || p.MoveUnderWay() {
 		return progress
 	}
-	if obstacle := recordsObstacle(cmp.Or(p.Next, p.Current)); obstacle != "" {
+	if obstacle := RecordsObstacle(cmp.Or(p.Next, p.Current)); obstacle != "" {
 		return Progress{Obstacle: obstacle}
 	}
 	return progress

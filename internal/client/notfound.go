@@ -27,12 +27,12 @@ func (e *uncheckedError) Error() string {
 
 func (e *uncheckedError) Unwrap() error { return e.absent }
 
-func isUnchecked(err error) bool {
+func IsUnchecked(err error) bool {
 	_, unchecked := errors.AsType[*uncheckedError](err)
 	return unchecked
 }
 
-func isMistyped(err error) bool {
+func IsMistyped(err error) bool {
 	absent, ok := errors.AsType[*absentError](err)
 	return ok && absent.mistyped
 }

@@ -80,7 +80,7 @@ func awaitingChecks(result string) Progress {
 // returns an error if the guest cannot become usable.
 func (c *Client) AwaitReady(ctx context.Context, t Target, report func(Progress)) (*Deployment, error) {
 	var current *Deployment
-	err := c.awaitOne(ctx, t, "", Goal{custom: func(d *Deployment) (bool, error) {
+	err := c.AwaitGoal(ctx, t, "", Goal{Custom: func(d *Deployment) (bool, error) {
 		current = d
 		p, err := progressOf(d)
 		if err == nil {

@@ -21,8 +21,8 @@ type Reference struct {
 	// EitherKind is true if the user gave no type. The reference then means the Infra, or the
 	// EphemeralInfra if no Infra has the name.
 	EitherKind bool
-	// typed is true if the user gave a type.
-	typed bool
+	// Typed is true if the user gave a type.
+	Typed bool
 }
 
 // ParseReference parses [TYPE/]NAME[/CONTRACT]. TYPE must be one of the allowed kinds. An argument
@@ -41,17 +41,17 @@ func ParseReference(arg string, defaultKind *Kind, allowed ...*Kind) (Reference,
 	}
 	t, err := ParseTarget(parts[0]+"/"+parts[1], defaultKind, allowed...)
 	if err != nil || len(parts) == 2 {
-		return Reference{Target: t, typed: true}, err
+		return Reference{Target: t, Typed: true}, err
 	}
 	if !t.Kind.IsDeployment() {
 		return Reference{}, fmt.Errorf("%s has no contracts: remove /%s", t.Describe(), parts[2])
 	}
-	return Reference{Target: t, Contract: parts[2], typed: true}, nil
+	return Reference{Target: t, Contract: parts[2], Typed: true}, nil
 }
 
 // MayBeMistyped reports whether the argument was NAME/CONTRACT without a type. If no deployment has
 // that name, the user may have meant TYPE/NAME and misspelled the type.
-func (r Reference) MayBeMistyped() bool { return !r.typed && r.Contract != "" }
+func (r Reference) MayBeMistyped() bool { return !r.Typed && r.Contract != "" }
 
 const ListAdvice = "to see the names of your guests, run kubectl infra list"
 

@@ -27,7 +27,7 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 		if err := cmp.Or(p.requireReplace(), p.checkHandover(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
-		if err := o.Contracts.checkAccount(ctx, p.Current); err != nil {
+		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
 		if err := o.confirmReplacement(ctx, p, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {

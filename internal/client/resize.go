@@ -26,7 +26,7 @@ func (s Size) changesGuest() bool { return s.ComputeResources != v1alpha1.Comput
 // Resized returns a copy of the contract with another size. A new disk raises data.maxSize, unless the user has set it.
 func (g DeclaredGuest) Resized(size Size, warn func(string)) *v1alpha1.Contract {
 	c := g.Deployment.Declared(g.Contract).DeepCopy()
-	switch suitable := limitForDisk(&size.ComputeResources); {
+	switch suitable := LimitForDisk(&size.ComputeResources); {
 	case c.Data == nil:
 	case size.MaxBackupSize != nil:
 		c.Data.MaxSize = size.MaxBackupSize
@@ -35,7 +35,7 @@ func (g DeclaredGuest) Resized(size Size, warn func(string)) *v1alpha1.Contract 
 				c.Data.MaxSize, units.FormatSize(known[0].Size), g.Args(), units.Bytes(compute.BackupLimitFor(known[0].Size))))
 		}
 	case limitFollowsDisk(c):
-		raiseLimit(c.Data, suitable)
+		RaiseLimit(c.Data, suitable)
 	case suitable > c.Data.SizeLimit():
 		warn(fmt.Sprintf("data.maxSize still limits the backups to %s; to raise it to twice the disk, run: kubectl infra resize %s --max-backup-size %s",
 			c.Data.MaxSize, g.Args(), units.Bytes(suitable)))
@@ -71,7 +71,7 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *Data
 		if err := cmp.Or(err, p.requireReplace(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
 			return nil, err
 		}
-		if err := o.Contracts.checkAccount(ctx, p.Current); err != nil {
+		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
 		if err := o.confirmReplacement(ctx, p, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+p.unchecked()); err != nil {

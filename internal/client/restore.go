@@ -187,7 +187,7 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 		edited.Data.From, edited.Data.RestoreToken = r.Value(), rand.Text()
 	}
 	if !started && p.Running() && compute.Claimed(p.Current) {
-		if err := o.Contracts.checkAccount(ctx, p.Current); err != nil {
+		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
 		if err := c.checkOwnDisk(ctx, edited, r.Backup.Size, o); err != nil {

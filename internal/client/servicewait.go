@@ -15,9 +15,9 @@ const storagePatience = 2 * time.Minute
 
 // AwaitStaged waits until the controller has seen that a contract is staged.
 func (c *Client) AwaitStaged(ctx context.Context, g DeclaredGuest) error {
-	ctx, cancel := context.WithTimeout(ctx, stageTimeout)
+	ctx, cancel := context.WithTimeout(ctx, StageTimeout)
 	defer cancel()
-	err := c.awaitOne(ctx, g.Deployment.Target, "", Goal{custom: func(d *Deployment) (bool, error) {
+	err := c.AwaitGoal(ctx, g.Deployment.Target, "", Goal{Custom: func(d *Deployment) (bool, error) {
 		return d.Status.ObservedGeneration >= g.Deployment.Meta.Generation && d.PhaseOf(g.Contract) == v1alpha1.ContractPhaseStaged, nil
 	}})
 	if err != nil {
@@ -80,5 +80,5 @@ func (c *Client) AwaitContractReady(ctx context.Context, g DeclaredGuest, o *Dat
 	return p.Deployment, nil
 }
 
-// stageTimeout is how long a request waits for the controller to stage a contract.
-const stageTimeout = 30 * time.Second
+// StageTimeout is how long a request waits for the controller to stage a contract.
+const StageTimeout = 30 * time.Second

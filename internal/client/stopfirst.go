@@ -53,7 +53,7 @@ func (s *steering) steer(ctx context.Context, p *GuestPair, progress Progress) (
 		if !wanted {
 			continue
 		}
-		if err := s.instruct(ctx, p.Current, key, string(p.Next.UID)); err != nil {
+		if err := s.Instruct(ctx, p.Current, key, string(p.Next.UID)); err != nil {
 			return progress, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -20,6 +21,6 @@ func TestAStoppedGuestCanBeStarted(t *testing.T) {
 		job.Status.Guests = []v1alpha1.ContractGuest{{Contract: "a", StopReason: reason}}
 		d := view.AsDeployment(job)
 		assert.Equal(t, want, client.Summarize(d, false, contracts)[0].State)
-		assert.Equal(t, want == client.StateStopped, client.Start(d, &d.Spec.Contracts[0]) != nil)
+		assert.Equal(t, want == client.StateStopped, provision.Start(d, &d.Spec.Contracts[0]) != nil)
 	}
 }

@@ -30,10 +30,10 @@ import (
 func (c *Client) Await(ctx context.Context, r Reference, goals []Goal, timeout time.Duration, warnings io.Writer) (Target, error) {
 	d, err := c.FindDeclared(ctx, r)
 	switch {
-	case isMistyped(err) && goals[0].deleted:
+	case IsMistyped(err) && goals[0].Deleted:
 		return r.Target, fmt.Errorf("%w; if the deployment may already be deleted, specify its type, as in %s/%s/%s", err, r.Kind.Singular, r.Name, r.Contract)
-	case IsAbsent(err) && goals[0].deleted:
-		if isUnchecked(err) {
+	case IsAbsent(err) && goals[0].Deleted:
+		if IsUnchecked(err) {
 			fmt.Fprintf(warnings, "Warning: %v\n", err)
 		}
 		return r.Target, nil
@@ -61,7 +61,7 @@ func (c *Client) awaitAll(ctx context.Context, d *Deployment, goals []Goal, time
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, g := range goals {
-		err := c.awaitOne(ctx, t, d.Meta.UID, g)
+		err := c.AwaitGoal(ctx, t, d.Meta.UID, g)
 		if wait.Interrupted(err) || errors.Is(err, context.DeadlineExceeded) {
 			return fmt.Errorf("timed out waiting for the condition on %s%s", t.Plural(), c.NotReadyReason(ctx, t))
 		}
@@ -111,9 +111,9 @@ func (c *Client) listWatch(t Target, forbidden func(error)) *cache.ListWatch {
 	}
 }
 
-// awaitOne watches a deployment until it reaches a goal. It uses an informer, which restarts the
+// AwaitGoal watches a deployment until it reaches a goal. It uses an informer, which restarts the
 // watch if the connection ends.
-func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) error {
+func (c *Client) AwaitGoal(ctx context.Context, t Target, uid types.UID, g Goal) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	lw := c.listWatch(t, cancel)
@@ -123,7 +123,7 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 		switch {
 		case err != nil:
 			return false, err
-		case g.deleted:
+		case g.Deleted:
 			return !exists || obj.(metav1.Object).GetUID() != uid, nil
 		case !exists:
 			return false, notFound
@@ -135,16 +135,16 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 			return false, nil // the informer lists again
 		}
 		d := view.AsDeployment(e.Object)
-		if g.deleted {
+		if g.Deleted {
 			return e.Type == watch.Deleted || d.Meta.UID != uid || g.reached(d), nil
 		}
 		switch {
-		case e.Type == watch.Deleted && g.custom != nil:
+		case e.Type == watch.Deleted && g.Custom != nil:
 			return false, notFound
 		case e.Type == watch.Deleted:
 			return g.guest, nil // a deleted deployment gets no guest
-		case g.custom != nil:
-			return g.custom(d)
+		case g.Custom != nil:
+			return g.Custom(d)
 		case g.reached(d):
 			return true, nil
 		}
@@ -158,7 +158,7 @@ func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) 
 
 // AwaitGuest waits until a contract has a guest or can no longer get one.
 func (c *Client) AwaitGuest(ctx context.Context, d *Deployment, contract string) error {
-	return c.awaitOne(ctx, d.Target, d.Meta.UID, Goal{contract: contract, guest: true})
+	return c.AwaitGoal(ctx, d.Target, d.Meta.UID, Goal{Contract: contract, guest: true})
 }
 
 // ContractPollInterval is the interval between reads of a ComputeContract while waiting for it.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -102,13 +103,13 @@ func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) 
 	requested := func(noun string) string { return "The " + noun + " of " + g.Name + " was requested" }
 	switch verb {
 	case "start":
-		result.Message, err = requested("start"), s.setPower(ctx, g, client.Start)
+		result.Message, err = requested("start"), s.setPower(ctx, g, provision.Start)
 	case "stop":
-		result.Message, err = requested("stop"), s.setPower(ctx, g, client.Stop)
+		result.Message, err = requested("stop"), s.setPower(ctx, g, provision.Stop)
 	case "restart":
-		result.Message, err = requested("restart"), s.setPower(ctx, g, client.Restart)
+		result.Message, err = requested("restart"), s.setPower(ctx, g, provision.Restart)
 	case "delete":
-		result.Message, err = requested("deletion"), c.Delete(ctx, &client.Deletion{Deployment: g.d, Contracts: []string{g.Contract}}, false)
+		result.Message, err = requested("deletion"), provision.Delete(ctx, c, &provision.Deletion{Deployment: g.d, Contracts: []string{g.Contract}}, false)
 	case "backup":
 		result.Message = requested("backup")
 		_, err = c.Backup(ctx, g.declared(), false, data)
@@ -148,8 +149,8 @@ func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) 
 	return result, afterWrite(err)
 }
 
-func (s *Server) setPower(ctx context.Context, g *guest, edit client.ContractEdit) error {
-	_, err := s.opts.Client.ChangeContracts(ctx, g.d.Target, &client.ContractChange{
+func (s *Server) setPower(ctx context.Context, g *guest, edit provision.ContractEdit) error {
+	_, err := provision.ChangeContracts(ctx, s.opts.Client, g.d.Target, &provision.ContractChange{
 		Edit: edit, Contracts: []string{g.Contract}, FieldManager: fieldManager,
 		Confirm: func(_ context.Context, d *client.Deployment, _ []string) error {
 			if d.Meta.UID != g.d.Meta.UID {

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -25,7 +26,7 @@ var formFields = map[string]string{
 
 // form is a parsed NewGuest.
 type form struct {
-	client.LastingOptions
+	provision.LastingOptions
 	// errors maps fields to their errors.
 	errors map[string]string
 	// format and args describe the equivalent command.
@@ -88,7 +89,7 @@ func (s *Server) parseForm(ctx context.Context, n *NewGuest) *form {
 		if f.TTL, err = units.ParseDuration(value); err != nil {
 			return "", err
 		}
-		return units.FormatDuration(f.TTL), client.CheckTTL(f.TTL)
+		return units.FormatDuration(f.TTL), provision.CheckTTL(f.TTL)
 	})
 	f.field("script", "user-data", n.Script, func(value string) (string, error) {
 		f.UserData = value + "\n"
@@ -102,7 +103,7 @@ func (s *Server) parseForm(ctx context.Context, n *NewGuest) *form {
 	}
 	for line := range strings.Lines(n.Checks) {
 		f.field("checks", "check", line, func(value string) (string, error) {
-			checks, err := client.ParseChecks([]string{value})
+			checks, err := provision.ParseChecks([]string{value})
 			f.Checks = append(f.Checks, checks...)
 			return wordOr(value, "CHECK"), err
 		})
@@ -121,9 +122,9 @@ func (s *Server) create(r *http.Request, n *NewGuest) (*Result, error) {
 	ctx, c := r.Context(), s.opts.Client
 	f := s.parseForm(ctx, n)
 	invalid := &requestError{http.StatusUnprocessableEntity, Failure{Message: "nothing was created: correct the marked fields", Fields: f.errors}}
-	d, err := client.LastingDeployment(&f.LastingOptions)
+	d, err := provision.LastingDeployment(&f.LastingOptions)
 	if err == nil {
-		err = c.FailFast().CheckNameIsFree(ctx, d.Name)
+		err = provision.CheckNameIsFree(ctx, c.FailFast(), d.Name)
 	}
 	switch {
 	case err != nil && explain(err).status != invalid.status:
@@ -143,7 +144,7 @@ func (s *Server) create(r *http.Request, n *NewGuest) (*Result, error) {
 		return nil, err
 	}
 	result := &Result{Message: d.Name + " is valid.", Command: s.opts.command(f.format, f.args...), YAML: string(manifest)}
-	_, err = c.Create(ctx, d, n.DryRun)
+	_, err = provision.Create(ctx, c, d, n.DryRun)
 	switch {
 	case addCauses(f.errors, err):
 		return nil, invalid

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -158,7 +159,7 @@ func (o *Options) power(g *guest) *Action {
 	case contract == nil || contract.State != v1alpha1.ContractRequested || !g.d.HasGuest(g.Contract) || g.d.Meta.DeletionTimestamp != nil,
 		g.State == client.StateSuspended, g.State == client.StateElsewhere:
 		return nil
-	case client.Start(g.d, contract) != nil:
+	case provision.Start(g.d, contract) != nil:
 		return new(o.action(g, "start", ""))
 	}
 	return new(o.action(g, "stop", ""))

@@ -16,7 +16,7 @@ import (
 	"github.com/gorilla/websocket"
 	"github.com/stretchr/testify/require"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -69,7 +69,7 @@ func testForm(t *testing.T, p *page) {
 	require.Equal(t, "kubectl infra create form --bidder "+host.Key+" --memory 1Gi --ttl 8h --user-data FILE --public", r.Command)
 	require.Contains(t, r.YAML, "kind: EphemeralInfra")
 	require.Contains(t, fmt.Sprint(r.Warnings), "anyone can read")
-	require.NoError(t, p.opts.Client.CheckNameIsFree(t.Context(), "form"), "the dry run created the guest")
+	require.NoError(t, provision.CheckNameIsFree(t.Context(), p.opts.Client, "form"), "the dry run created the guest")
 }
 
 func testLifecycle(t *testing.T, p *page) {
@@ -215,9 +215,9 @@ func testTerminal(t *testing.T, p *page) {
 }
 
 func testBackups(t *testing.T, p *page) {
-	d, err := client.LastingDeployment(&client.LastingOptions{Name: "db", DataPaths: []string{"/srv/db"}})
+	d, err := provision.LastingDeployment(&provision.LastingOptions{Name: "db", DataPaths: []string{"/srv/db"}})
 	require.NoError(t, err)
-	_, err = p.opts.Client.Create(t.Context(), d, false)
+	_, err = provision.Create(t.Context(), p.opts.Client, d, false)
 	require.NoError(t, err)
 	row := p.awaitState("inf/db/guest", "Running")
 	require.Equal(t, "kubectl infra backup db", p.act("backup", row, "").Command)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -51,7 +52,7 @@ func testRoutes(t *testing.T, p *page) {
 	require.NotEqual(t, url, p.act("visit", row, host).URL)
 
 	// A later route with the same host gets no link, and does not block changes of the first route.
-	_, err := p.opts.Client.Create(t.Context(), view.AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "copy"}, Spec: v1alpha1.InfraSpec{
+	_, err := provision.Create(t.Context(), p.opts.Client, view.AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "copy"}, Spec: v1alpha1.InfraSpec{
 		Contracts: []v1alpha1.Contract{{Name: "guest"}}, Routes: []v1alpha1.Route{{Host: host, Contract: "guest", Port: 8080}},
 	}}), false)
 	require.NoError(t, err)

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -50,7 +51,7 @@ func ReadProject(ctx context.Context, c *client.Client, name, namespace string) 
 	p := NewProject(name, namespace)
 	switch d, err := c.FailFast().Deployment(ctx, client.Target{Kind: client.Infras, Name: name}); {
 	case client.IsAbsent(err):
-		if err := c.FailFast().CheckNameIsFree(ctx, name); err != nil {
+		if err := provision.CheckNameIsFree(ctx, c.FailFast(), name); err != nil {
 			return nil, err
 		}
 	case err != nil:

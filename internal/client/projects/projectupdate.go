@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -109,13 +110,13 @@ func (u *ProjectUpdate) hostFree(ctx context.Context, g client.DeclaredGuest) *i
 
 // Create creates the Secret and the Infra, waits until the project works, and backs it up.
 func (u *ProjectUpdate) Create(ctx context.Context, wanted *client.Deployment) (*client.Deployment, error) {
-	if _, err := u.Client.Create(ctx, wanted, true); err != nil { // A refused Infra must not leave a Secret.
+	if _, err := provision.Create(ctx, u.Client, wanted, true); err != nil { // A refused Infra must not leave a Secret.
 		return nil, err
 	}
 	if err := WriteProjectSecret(ctx, u.Client, u.Project, u.Secret, false); err != nil {
 		return nil, err
 	}
-	created, err := u.Client.Create(ctx, wanted, false)
+	created, err := provision.Create(ctx, u.Client, wanted, false)
 	if err != nil {
 		return nil, err
 	}

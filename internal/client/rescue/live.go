@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/adoption"
 	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/problem"
@@ -98,9 +99,9 @@ func (l *Live) complete(ctx context.Context, completed *v1alpha1.Infra) error {
 	return err
 }
 
-func (l *Live) setState(ctx context.Context, ref recoverplan.Ref, state v1alpha1.ContractState) (*client.ChangeResult, error) {
-	return l.ChangeContracts(ctx, client.Target{Kind: client.Infras, Name: ref.Name}, &client.ContractChange{
-		Edit: client.SetState(state), Contracts: []string{ref.Contract}, FieldManager: "kubectl-infra",
+func (l *Live) setState(ctx context.Context, ref recoverplan.Ref, state v1alpha1.ContractState) (*provision.ChangeResult, error) {
+	return provision.ChangeContracts(ctx, l.Client, client.Target{Kind: client.Infras, Name: ref.Name}, &provision.ContractChange{
+		Edit: provision.SetState(state), Contracts: []string{ref.Contract}, FieldManager: "kubectl-infra",
 		Confirm: func(context.Context, *client.Deployment, []string) error { return nil },
 	})
 }

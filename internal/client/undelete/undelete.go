@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -262,7 +263,7 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 	d, err := u.client.Deployment(ctx, u.Target)
 	if err == nil && d.IsProject() {
 		fmt.Fprintln(u.Messages, "Waiting for the project's services")
-		if warning := u.client.AwaitServices(ctx, name); warning != "" {
+		if warning := provision.AwaitServices(ctx, u.client, name); warning != "" {
 			fmt.Fprintln(u.Messages, "Warning: "+warning)
 		}
 	}

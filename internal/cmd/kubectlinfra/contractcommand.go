@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -17,7 +18,7 @@ import (
 // verb is a command that changes a few fields of the named contracts.
 type verb struct {
 	name, done, short string
-	fields            client.ContractEdit
+	fields            provision.ContractEdit
 }
 
 // contractCommand is one run of a verb.
@@ -75,7 +76,7 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 				}
 			}
 			if m.name == "request" {
-				if err := c.CheckRequestable(cmd.Context(), d, contracts); err != nil {
+				if err := provision.CheckRequestable(cmd.Context(), c, d, contracts); err != nil {
 					return fmt.Errorf("nothing was requested: %w", err)
 				}
 			}
@@ -105,7 +106,7 @@ func (m *contractCommand) run(ctx context.Context, f *factory, c *client.Client,
 	if err != nil {
 		return err
 	}
-	result, err := c.ChangeContracts(ctx, t, &client.ContractChange{
+	result, err := provision.ChangeContracts(ctx, c, t, &provision.ContractChange{
 		Edit: m.fields, Contracts: contracts, All: m.all, DryRun: string(m.dryRun), FieldManager: m.fieldManager,
 		Confirm: func(ctx context.Context, d *client.Deployment, changed []string) error {
 			for _, name := range changed {

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
@@ -83,9 +84,9 @@ func testRequestOfAnEndedContract(t *testing.T, p plugin) {
 	unseen := view.AsDeployment(p.get(t, "ended"))
 	brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	require.ErrorContains(t, c.CheckRequestable(brief, unseen, []string{"a"}), "is not Staged yet")
+	require.ErrorContains(t, provision.CheckRequestable(brief, c, unseen, []string{"a"}), "is not Staged yet")
 	report(v1alpha1.ContractPhaseStaged)
-	require.NoError(t, c.CheckRequestable(t.Context(), unseen, []string{"a"}))
+	require.NoError(t, provision.CheckRequestable(t.Context(), c, unseen, []string{"a"}))
 }
 
 // afterRead is a RoundTripper that records the HTTP method of every request. It calls do() just
@@ -119,7 +120,7 @@ func testConflictRetry(t *testing.T, p plugin) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	m := &contractCommand{verb: verb{name: "request", fields: client.SetState(v1alpha1.ContractRequested)}, all: true, dryRun: "none", Streams: Streams{Out: &out, Err: &out}}
+	m := &contractCommand{verb: verb{name: "request", fields: provision.SetState(v1alpha1.ContractRequested)}, all: true, dryRun: "none", Streams: Streams{Out: &out, Err: &out}}
 	if err := m.run(t.Context(), nil, &client.Client{API: api}, client.Target{Kind: client.Infras, Name: "contested"}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +207,7 @@ func TestChangingAnEndedJobWarns(t *testing.T) {
 	job.Status.Contracts = []v1alpha1.ContractStatus{{Name: "job", Phase: v1alpha1.ContractPhaseReleased}}
 	job.Status.EndedAt = new(metav1.Now())
 	d := view.AsDeployment(job)
-	require.ErrorContains(t, new(client.Client).CheckRequestable(t.Context(), d, nil), client.RerunAdvice)
+	require.ErrorContains(t, provision.CheckRequestable(t.Context(), new(client.Client), d, nil), client.RerunAdvice)
 	for _, name := range []string{"stage", "request"} {
 		var warnings strings.Builder
 		(&contractCommand{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d, []string{"job"}, nil)

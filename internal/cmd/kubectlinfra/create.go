@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -111,11 +112,11 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 	if err := o.checkTimeout(cmd); err != nil {
 		return nil, err
 	}
-	ports, err := client.ParsePorts(o.ports)
+	ports, err := provision.ParsePorts(o.ports)
 	if err != nil {
 		return nil, usage(cmd, "invalid --port %v", err)
 	}
-	checks, err := client.ParseChecks(o.checks)
+	checks, err := provision.ParseChecks(o.checks)
 	if err != nil {
 		return nil, usage(cmd, "invalid --check %v", err)
 	}
@@ -130,7 +131,7 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 	if o.public && guest.UserData != "" {
 		fmt.Fprintf(o.Err, "Warning: with --public, anyone can read the user data from %s; if it contains a secret, omit --public\n", o.userData)
 	}
-	lasting := &client.LastingOptions{GuestOptions: guest, Name: args[0], Ports: ports, Checks: checks, Public: o.public, TTL: o.ttl}
+	lasting := &provision.LastingOptions{GuestOptions: guest, Name: args[0], Ports: ports, Checks: checks, Public: o.public, TTL: o.ttl}
 	if err := o.splitName(lasting); err != nil {
 		return nil, err
 	}
@@ -141,7 +142,7 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 }
 
 // splitName moves the contract from NAME/CONTRACT to its own field.
-func (o *createOptions) splitName(lasting *client.LastingOptions) error {
+func (o *createOptions) splitName(lasting *provision.LastingOptions) error {
 	name, contract, found := strings.Cut(lasting.Name, "/")
 	switch {
 	case !found:
@@ -159,7 +160,7 @@ func (o *createOptions) splitName(lasting *client.LastingOptions) error {
 func (o *createOptions) contractName() string { return cmp.Or(o.contract, client.GuestContract) }
 
 // withData adds the flags about data, and returns the deployment.
-func (o *createOptions) withData(ctx context.Context, f *factory, lasting *client.LastingOptions) (_ *client.Deployment, err error) {
+func (o *createOptions) withData(ctx context.Context, f *factory, lasting *provision.LastingOptions) (_ *client.Deployment, err error) {
 	lasting.DataPaths, lasting.MaxBackupSize = o.data, o.backupLimit.size
 	if lasting.Prepare, err = readScript("--prepare", o.prepare, "a script"); err != nil {
 		return nil, err
@@ -176,7 +177,7 @@ func (o *createOptions) withData(ctx context.Context, f *factory, lasting *clien
 	for _, warning := range lasting.DataWarnings() {
 		fmt.Fprintln(o.Err, "Warning: "+warning)
 	}
-	return client.LastingDeployment(lasting)
+	return provision.LastingDeployment(lasting)
 }
 
 // source returns the backup that --from names, or nil without that flag. A client dry run reads the
@@ -243,10 +244,10 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 	if err != nil {
 		return err
 	}
-	stop, create := f.reportSlowServer(), c.Create
-	if err = c.FailFast().CheckNameIsFree(ctx, d.Name); err != nil && o.contract != "" {
+	stop, create := f.reportSlowServer(), provision.Create
+	if err = provision.CheckNameIsFree(ctx, c.FailFast(), d.Name); err != nil && o.contract != "" {
 		if _, missing := c.FailFast().Deployment(ctx, d.Target); missing == nil {
-			create, err = c.AddGuest, nil
+			create, err = provision.AddGuest, nil
 		}
 	}
 	stop()
@@ -259,7 +260,7 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 		fmt.Fprintf(o.Err, "Warning: %v\n", err)
 	}
 	args := path.Join(d.Name, o.contract) + repeatFlags(cmd.Flags(), serverFlags...)
-	created, err := create(ctx, d, o.dryRun == dryRunServer)
+	created, err := create(ctx, c, d, o.dryRun == dryRunServer)
 	switch {
 	case client.IsOutage(err) && o.dryRun == dryRunNone:
 		fmt.Fprintf(o.Err, "Warning: %s may have been created; to check, run kubectl infra list %s\n", d.Describe(), args)

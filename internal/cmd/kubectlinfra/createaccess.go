@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -28,12 +28,12 @@ func (a *accessFlags) addAccessFlags(cmd *cobra.Command) {
 	completeFlag(cmd, "connect", cobra.NoFileCompletions)
 }
 
-func (a *accessFlags) addAccess(o *client.LastingOptions) error {
+func (a *accessFlags) addAccess(o *provision.LastingOptions) error {
 	if len(a.connections) > 0 && o.Contract == "" {
 		return errors.New("--connect requires two guests of one Infra: name them like shop/db and shop/web")
 	}
 	for _, text := range a.connections {
-		connection, err := client.ParseConnection(o.Contract, text)
+		connection, err := provision.ParseConnection(o.Contract, text)
 		if err != nil {
 			return fmt.Errorf("invalid --connect %w", err)
 		}

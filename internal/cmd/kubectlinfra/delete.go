@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -47,7 +48,7 @@ func newDelete(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			stop := f.reportSlowServer()
-			plan, err := c.FailFast().PlanDeletions(cmd.Context(), refs, o.ignoreNotFound, s.Err)
+			plan, err := provision.PlanDeletions(cmd.Context(), c.FailFast(), refs, o.ignoreNotFound, s.Err)
 			stop()
 			if err != nil {
 				return err
@@ -65,7 +66,7 @@ func newDelete(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, plan []*client.Deletion) error {
+func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, plan []*provision.Deletion) error {
 	for _, x := range plan {
 		f.warnOfUnsavedMounts(ctx, c, x.Deployment, x.Contracts)
 	}
@@ -98,8 +99,8 @@ func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, p
 	limited, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	for _, x := range plan {
-		obstacle := client.FollowFinalBackups(limited, x, data)
-		switch err := c.AwaitDeletion(limited, x); {
+		obstacle := provision.FollowFinalBackups(limited, x, data)
+		switch err := provision.AwaitDeletion(limited, c, x); {
 		case err == nil:
 		case ctx.Err() != nil:
 			return &exit{code: interrupted}
@@ -122,7 +123,7 @@ func (o *deleteOptions) reportKeptSecret(d *client.Deployment) {
 	}
 }
 
-func (o *deleteOptions) deleteOne(ctx context.Context, f *factory, c *client.Client, x *client.Deletion) error {
+func (o *deleteOptions) deleteOne(ctx context.Context, f *factory, c *client.Client, x *provision.Deletion) error {
 	skipper, err := f.backupSkipper(c, o.skipBackup && o.dryRun == dryRunNone)
 	if err == nil {
 		err = skipper.skip(ctx, x.Deployment, x.Contracts)
@@ -130,14 +131,14 @@ func (o *deleteOptions) deleteOne(ctx context.Context, f *factory, c *client.Cli
 	if err != nil {
 		return err
 	}
-	if err := c.Delete(ctx, x, o.dryRun == dryRunServer); err != nil {
+	if err := provision.Delete(ctx, c, x, o.dryRun == dryRunServer); err != nil {
 		return skipper.undo(err)
 	}
 	return nil
 }
 
 // confirm describes the plan and asks for confirmation, if the input is a terminal.
-func (o *deleteOptions) confirm(ctx context.Context, plan []*client.Deletion) error {
+func (o *deleteOptions) confirm(ctx context.Context, plan []*provision.Deletion) error {
 	if o.yes || o.dryRun != dryRunNone || len(plan) == 0 || !prompt.IsTerminal(o.In) {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -33,10 +34,10 @@ func testDelete(t *testing.T, p plugin) {
 	// A contract is added after the user has confirmed a deletion. That deletion must fail.
 	c, err := client.New(p.Config)
 	require.NoError(t, err)
-	plan, err := c.PlanDeletions(t.Context(), []client.Reference{{Target: client.Target{Kind: client.Infras, Name: "till"}, Contract: "a"}}, false, io.Discard)
+	plan, err := provision.PlanDeletions(t.Context(), c, []client.Reference{{Target: client.Target{Kind: client.Infras, Name: "till"}, Contract: "a"}}, false, io.Discard)
 	require.NoError(t, err)
 	p.change(t, "till", func(o *v1alpha1.Infra) { o.Spec.Contracts = contracts("a", "b") })
-	require.ErrorContains(t, c.Delete(t.Context(), plan[0], false), "has changed in the meantime")
+	require.ErrorContains(t, provision.Delete(t.Context(), c, plan[0], false), "has changed in the meantime")
 
 	require.Equal(t, result{out: "infra.socialweb.computer/shop deleted\ninfra.socialweb.computer/till deleted\n"},
 		p.typing(t, "n\n", "delete", "--yes", "--ignore-not-found", "shop/till", "shop/db", "till", "missing"))

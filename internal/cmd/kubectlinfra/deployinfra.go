@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/projects"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -27,7 +28,7 @@ func (r *deployRun) infra(ctx context.Context) (*client.Deployment, error) {
 	if i := slices.IndexFunc(r.ports, func(port string) bool { return strings.Contains(port, ":") }); i >= 0 {
 		return nil, usage(r.cmd, "invalid --port %q: specify only the port that the service publishes, which is 8080 in \"8080:80\"", r.ports[i])
 	}
-	ports, err := client.ParsePorts(r.ports)
+	ports, err := provision.ParsePorts(r.ports)
 	if err != nil {
 		return nil, usage(r.cmd, "invalid --port %v", err)
 	}
@@ -62,9 +63,9 @@ func (r *deployRun) infra(ctx context.Context) (*client.Deployment, error) {
 	return d, nil
 }
 
-func (r *deployRun) newInfra(ctx context.Context, guest client.GuestOptions, ports []v1alpha1.ContractPort) (*client.Deployment, error) {
+func (r *deployRun) newInfra(ctx context.Context, guest provision.GuestOptions, ports []v1alpha1.ContractPort) (*client.Deployment, error) {
 	guest.UserData, guest.ReadyTimeout = compose.UserData, 0
-	o := &client.LastingOptions{
+	o := &provision.LastingOptions{
 		GuestOptions: guest, Name: r.Name, Ports: ports, Checks: []v1alpha1.Check{projectCheck}, Secret: &r.stored.SecretRef, Prepare: compose.Prepare,
 		MaxBackupSize: r.backupLimit.size,
 	}
@@ -85,7 +86,7 @@ func (r *deployRun) newInfra(ctx context.Context, guest client.GuestOptions, por
 			"if you have not switched those off, for example with --env-file, run kubectl infra stop %s", r.args())
 	}
 	o.DataPaths = r.project.DataPaths(o.DataPaths)
-	d, err := client.LastingDeployment(o)
+	d, err := provision.LastingDeployment(o)
 	if err == nil {
 		d.Meta.Labels = map[string]string{view.LabelProject: "true"}
 	}
@@ -115,7 +116,7 @@ func (r *deployRun) preview(ctx context.Context, wanted *client.Deployment) (err
 	if r.dryRun == dryRunServer {
 		r.options.DryRun = string(dryRunServer)
 		if r.stored.Infra == nil {
-			_, err = r.client.Create(ctx, wanted, true)
+			_, err = provision.Create(ctx, r.client, wanted, true)
 		} else {
 			_, err = r.client.Reshape(ctx, r.stored.Guest(), wanted.Declared(client.GuestContract), r.options)
 		}

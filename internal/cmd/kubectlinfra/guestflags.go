@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -67,7 +68,7 @@ func (o *sizeFlags) resources(cmd *cobra.Command) v1alpha1.ComputeResources {
 }
 
 func checkTTL(cmd *cobra.Command, ttl time.Duration) error {
-	if err := client.CheckTTL(ttl); err != nil {
+	if err := provision.CheckTTL(ttl); err != nil {
 		return usage(cmd, "invalid --ttl %v", err)
 	}
 	return nil
@@ -83,8 +84,8 @@ func (o *guestFlags) checkTimeout(cmd *cobra.Command) error {
 func (o *guestFlags) progress(s Streams) *progress { return s.newProgress(o.quiet) }
 
 // guest returns the guest that the flags describe.
-func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (client.GuestOptions, error) {
-	guest := client.GuestOptions{Image: o.image, Architecture: o.architecture, Isolation: o.isolation, ReadyTimeout: o.timeout}
+func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (provision.GuestOptions, error) {
+	guest := provision.GuestOptions{Image: o.image, Architecture: o.architecture, Isolation: o.isolation, ReadyTimeout: o.timeout}
 	if !slices.Contains([]string{"", v1alpha1.ArchitectureAMD64, v1alpha1.ArchitectureARM64}, o.architecture) {
 		return guest, usage(cmd, "invalid --architecture %q: use amd64 or arm64", o.architecture)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -19,15 +20,15 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 	block, skipBackup, timeout := true, false, 10*time.Minute
 	follow := func(ctx context.Context, c *client.Client, d *client.Deployment, computeContract string, contract *v1alpha1.Contract) error {
 		if skipBackup {
-			if err := c.SkipStopBackup(ctx, computeContract); err != nil || !block {
+			if err := provision.SkipStopBackup(ctx, c, computeContract); err != nil || !block {
 				return err
 			}
 		}
 		warn := func(message string) { fmt.Fprintf(s.Err, "Warning: contract %s: %s\n", contract.Name, message) }
-		err := c.AwaitPower(ctx, computeContract, contract.Power(), warn)
+		err := provision.AwaitPower(ctx, c, computeContract, contract.Power(), warn)
 		if err == nil && d.IsProject() && contract.PowerState != v1alpha1.PowerStopped {
 			fmt.Fprintln(s.Err, "Waiting for the project's services")
-			if warning := c.AwaitServices(ctx, computeContract); warning != "" {
+			if warning := provision.AwaitServices(ctx, c, computeContract); warning != "" {
 				warn(warning)
 			}
 		}

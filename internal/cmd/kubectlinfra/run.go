@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 )
 
 const (
@@ -80,7 +81,7 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	if err != nil {
 		return err
 	}
-	infra := client.TemporaryDeployment(&guest, o.ttl)
+	infra := provision.TemporaryDeployment(&guest, o.ttl)
 	c, err := f.client()
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
@@ -38,7 +39,7 @@ func (r *runSession) deleteCommand(flags *pflag.FlagSet) string {
 func (r *runSession) release(ctx context.Context, flags *pflag.FlagSet, created bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	switch err := r.client.DeleteTemporary(ctx, r.target.Name, created); {
+	switch err := provision.DeleteTemporary(ctx, r.client, r.target.Name, created); {
 	case err == nil:
 		r.progress.show("Releasing the guest")
 	case created && !apierrors.IsNotFound(err):

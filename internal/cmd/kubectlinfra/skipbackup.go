@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
 )
 
 // backupSkipper implements --skip-backup. Its zero value does nothing.
@@ -26,7 +27,7 @@ func (s *backupSkipper) skip(ctx context.Context, d *client.Deployment, contract
 	if s.contracts == nil {
 		return nil
 	}
-	undo, err := s.contracts.SkipFinalBackups(ctx, d, contracts)
+	undo, err := provision.SkipFinalBackups(ctx, s.contracts, d, contracts)
 	if err == nil {
 		s.undos = append(s.undos, undo)
 	}

@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"cmp"
@@ -14,13 +14,14 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Stop is the ContractEdit that shuts a guest down.
-func Stop(_ *Deployment, c *v1alpha1.Contract) map[string]string {
+func Stop(_ *client.Deployment, c *v1alpha1.Contract) map[string]string {
 	if c.PowerState == v1alpha1.PowerStopped {
 		return nil
 	}
@@ -29,7 +30,7 @@ func Stop(_ *Deployment, c *v1alpha1.Contract) map[string]string {
 
 // Start is the ContractEdit that starts a stopped guest. If the guest has powered itself off, the
 // contract's powerState is still Running. In that case, Start requests a restart instead.
-func Start(d *Deployment, c *v1alpha1.Contract) map[string]string {
+func Start(d *client.Deployment, c *v1alpha1.Contract) map[string]string {
 	poweredOff := slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool {
 		return g.Contract == c.Name && g.StopReason == v1alpha1.ReasonPoweredOff
 	})
@@ -43,7 +44,7 @@ func Start(d *Deployment, c *v1alpha1.Contract) map[string]string {
 }
 
 // Restart is the ContractEdit that restarts a guest, or starts it if it is stopped.
-func Restart(_ *Deployment, c *v1alpha1.Contract) map[string]string {
+func Restart(_ *client.Deployment, c *v1alpha1.Contract) map[string]string {
 	fields := map[string]string{"restartToken": rand.Text()}
 	if c.PowerState == v1alpha1.PowerStopped {
 		fields["powerState"] = string(v1alpha1.PowerRunning)
@@ -54,10 +55,10 @@ func Restart(_ *Deployment, c *v1alpha1.Contract) map[string]string {
 // AwaitPower waits until a ComputeContract reports that a power request is applied. The host may
 // add a message, for example to report that it had to cut the power. AwaitPower then calls warn
 // with that message. It also warns if the request cannot reach the host.
-func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.AwardPower, warn func(string)) error {
+func AwaitPower(ctx context.Context, c *client.Client, name string, want v1alpha1.AwardPower, warn func(string)) error {
 	waiting := "no controller has responded; check that infra-controller is running"
 	var warned, outage string
-	err := Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+	err := client.Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		switch {
 		case apierrors.IsNotFound(err): // it may not have been created yet
@@ -70,7 +71,7 @@ func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.Awar
 			return false, nil
 		}
 		previous := outage
-		outage = recordsObstacle(cc)
+		outage = client.RecordsObstacle(cc)
 		if outage != "" && outage != previous {
 			warn(outage)
 		}
@@ -78,7 +79,7 @@ func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.Awar
 		switch {
 		case applied == nil:
 			if want == (v1alpha1.AwardPower{}) {
-				return true, StoppedError(cc)
+				return true, client.StoppedError(cc)
 			}
 			return false, nil
 		case applied.ObservedGeneration != cc.Generation:
@@ -108,11 +109,11 @@ const servicesTimeout = 5 * time.Minute
 
 // AwaitServices waits until the checks of a project's running guest have a result. It returns a warning unless they pass.
 // That is no error, because the guest has started as requested.
-func (c *Client) AwaitServices(ctx context.Context, name string) (warning string) {
+func AwaitServices(ctx context.Context, c *client.Client, name string) (warning string) {
 	ctx, cancel := context.WithTimeout(ctx, servicesTimeout)
 	defer cancel()
 	warning = "the state of the project's services is unknown: see kubectl infra status"
-	_ = Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
+	_ = client.Poll(ctx, client.ContractPollInterval, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		if err != nil {
 			return false, err
@@ -130,8 +131,8 @@ func (c *Client) AwaitServices(ctx context.Context, name string) (warning string
 
 // SkipStopBackup lets a guest stop without a backup. It waits until the ComputeContract has the request,
 // because the instruction applies only to that request.
-func (c *Client) SkipStopBackup(ctx context.Context, name string) error {
-	return Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+func SkipStopBackup(ctx context.Context, c *client.Client, name string) error {
+	return client.Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		switch {
 		case err != nil || !compute.DeclaresData(cc) || compute.Departing(cc):
@@ -143,8 +144,8 @@ func (c *Client) SkipStopBackup(ctx context.Context, name string) error {
 	})
 }
 
-// checkPowerChange is like checkAccount, for the contracts whose guests an edit starts, stops or restarts.
-func (c *Client) checkPowerChange(ctx context.Context, d *Deployment, edit ContractEdit, contracts []string) error {
+// checkPowerChange is like CheckAccount, for the contracts whose guests an edit starts, stops or restarts.
+func checkPowerChange(ctx context.Context, c *client.Client, d *client.Deployment, edit ContractEdit, contracts []string) error {
 	for _, name := range contracts {
 		fields := edit(d, d.Declared(name))
 		restarts := fields["restartToken"] != ""
@@ -152,7 +153,7 @@ func (c *Client) checkPowerChange(ctx context.Context, d *Deployment, edit Contr
 		if !restarts && state == "" {
 			continue
 		}
-		p, err := c.Pair(ctx, DeclaredGuest{d, name})
+		p, err := c.Pair(ctx, client.DeclaredGuest{Deployment: d, Contract: name})
 		if err != nil || !p.Running() { // The edit does not require access to ComputeContracts.
 			continue
 		}
@@ -160,7 +161,7 @@ func (c *Client) checkPowerChange(ctx context.Context, d *Deployment, edit Contr
 		if !restarts && stops == compute.Stopped(p.Current) { // The edit only withdraws a pending request.
 			continue
 		}
-		if err := c.checkAccount(ctx, p.Current); err != nil {
+		if err := c.CheckAccount(ctx, p.Current); err != nil {
 			return err
 		}
 	}

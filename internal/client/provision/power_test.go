@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"encoding/json"
@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -30,9 +31,9 @@ func TestTheWaitForServicesIgnoresTheResultBeforeARestart(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(cc)
 		}))
 		t.Cleanup(server.Close)
-		c, err := New(&rest.Config{Host: server.URL})
+		c, err := client.New(&rest.Config{Host: server.URL})
 		require.NoError(t, err)
-		require.Regexp(t, want, c.AwaitServices(t.Context(), "web"))
+		require.Regexp(t, want, AwaitServices(t.Context(), c, "web"))
 		require.EqualValues(t, 2, reads.Load())
 	}
 }

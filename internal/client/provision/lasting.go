@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"cmp"
@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -46,19 +47,19 @@ type LastingOptions struct {
 	// Prepare is the script of data.prepare. It is optional.
 	Prepare string
 	// From is the backup that the guest starts with. It is optional.
-	From *BackupRef
+	From *client.BackupRef
 }
 
 // LastingDeployment returns an Infra that has one guest. If the options include a TTL, it returns
 // an EphemeralInfra instead. It fails if the name is invalid.
-func LastingDeployment(o *LastingOptions) (*Deployment, error) {
+func LastingDeployment(o *LastingOptions) (*client.Deployment, error) {
 	if len(validation.IsDNS1123Subdomain(o.Name)) > 0 {
 		return nil, fmt.Errorf("invalid name %q: use at most 253 lower case letters, digits, '-' and '.', "+
 			"and start and end with a letter or a digit, as in web-1", o.Name)
 	}
 	contract := o.contract()
 	contract.Ports, contract.OnPowerOff = o.Ports, v1alpha1.PowerOffStop
-	contract.Name, contract.SSHAuthorizedKeys = cmp.Or(o.Contract, GuestContract), o.SSHKeys
+	contract.Name, contract.SSHAuthorizedKeys = cmp.Or(o.Contract, client.GuestContract), o.SSHKeys
 	if o.Contract == "" && len(o.Name) <= validation.DNS1123LabelMaxLength { // Linux limits the length of a host name.
 		contract.VMName = o.Name
 	}
@@ -104,7 +105,7 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 		data.From, data.RestoreToken = o.From.Value(), rand.Text()
 		if d, name := o.From.Source.Deployment, o.From.Source.Contract; d != nil && d.HasData(name) && d.Spec.BackupOf(name) != nil {
 			binding.SecretRef = d.Spec.BackupOf(name).SecretRef
-			raiseLimit(data, d.Declared(name).Data.SizeLimit())
+			client.RaiseLimit(data, d.Declared(name).Data.SizeLimit())
 			if len(data.Paths) == 0 {
 				data.Paths = d.Declared(name).Data.Paths
 			}
@@ -120,7 +121,7 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 	case len(data.Paths) == 0:
 		return nil
 	}
-	raiseLimit(data, limitForDisk(c.Resources))
+	client.RaiseLimit(data, client.LimitForDisk(c.Resources))
 	data.MaxSize = cmp.Or(o.MaxBackupSize, data.MaxSize)
 	words := []string{"mkdir", "-p"}
 	for i, dir := range data.Paths {
@@ -186,10 +187,10 @@ func ParsePorts(specs []string) ([]v1alpha1.ContractPort, error) {
 
 // CheckNameIsFree returns an error if a deployment of either kind has the name. A second deployment
 // with that name could change which guest the name refers to.
-func (c *Client) CheckNameIsFree(ctx context.Context, name string) error {
-	d, err := c.Find(ctx, Reference{Target: Target{Kind: Infras, Name: name}, EitherKind: true})
+func CheckNameIsFree(ctx context.Context, c *client.Client, name string) error {
+	d, err := c.Find(ctx, client.Reference{Target: client.Target{Kind: client.Infras, Name: name}, EitherKind: true})
 	switch {
-	case IsAbsent(err), apierrors.IsForbidden(err): // The create request still detects a conflict within its kind.
+	case client.IsAbsent(err), apierrors.IsForbidden(err): // The create request still detects a conflict within its kind.
 		return nil
 	case err != nil:
 		return err
@@ -197,7 +198,7 @@ func (c *Client) CheckNameIsFree(ctx context.Context, name string) error {
 		return fmt.Errorf("%s is still being deleted: choose another name, or first run kubectl infra wait %s --for=delete", d.Describe(), name)
 	}
 	for _, contract := range d.ContractNames() {
-		if ended := EndedError(d, contract); ended != nil {
+		if ended := client.EndedError(d, contract); ended != nil {
 			return fmt.Errorf("%s already exists, so choose another name or reuse it: %w", d.Describe(), ended)
 		}
 	}
@@ -205,7 +206,7 @@ func (c *Client) CheckNameIsFree(ctx context.Context, name string) error {
 }
 
 // Create creates a deployment, and returns the server's version of it.
-func (c *Client) Create(ctx context.Context, d *Deployment, serverDryRun bool) (*Deployment, error) {
+func Create(ctx context.Context, c *client.Client, d *client.Deployment, serverDryRun bool) (*client.Deployment, error) {
 	o := metav1.CreateOptions{FieldManager: "kubectl-infra"}
 	if serverDryRun {
 		o.DryRun = []string{metav1.DryRunAll}

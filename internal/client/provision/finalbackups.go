@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -16,14 +17,14 @@ import (
 // SkipFinalBackups marks the guests of contracts, so that they end without a final backup. Call it
 // before the change that ends the guests. If that change fails, call the returned function, which
 // removes the marks. The receiver must be the client that serves ComputeContracts.
-func (c *Client) SkipFinalBackups(ctx context.Context, d *Deployment, contracts []string) (undo func() error, err error) {
+func SkipFinalBackups(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) (undo func() error, err error) {
 	var marked []*v1alpha1.ComputeContract
-	o := &DataOptions{Contracts: c}
+	o := &client.DataOptions{Contracts: c}
 	undo = func() (err error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
 		for _, cc := range marked {
-			if failed := o.instruct(ctx, cc, v1alpha1.AnnotationSkipFinalBackup, ""); failed != nil && !IsAbsent(failed) {
+			if failed := o.Instruct(ctx, cc, v1alpha1.AnnotationSkipFinalBackup, ""); failed != nil && !client.IsAbsent(failed) {
 				err = errors.Join(err, fmt.Errorf("the guest may still end without a final backup; to prevent that, run `kubectl annotate computecontract %s %s-`: %w",
 					cc.Name, v1alpha1.AnnotationSkipFinalBackup, failed))
 			}
@@ -37,9 +38,9 @@ func (c *Client) SkipFinalBackups(ctx context.Context, d *Deployment, contracts 
 		cc, err := c.ComputeContract(ctx, r.ComputeContract)
 		if err == nil && cc.UID == r.UID && cc.Spec.Data != nil && !annotation.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup]) {
 			marked = append(marked, cc)
-			err = o.instruct(ctx, cc, v1alpha1.AnnotationSkipFinalBackup, "true")
+			err = o.Instruct(ctx, cc, v1alpha1.AnnotationSkipFinalBackup, "true")
 		}
-		if err != nil && !IsAbsent(err) {
+		if err != nil && !client.IsAbsent(err) {
 			return nil, errors.Join(err, undo())
 		}
 	}
@@ -49,13 +50,13 @@ func (c *Client) SkipFinalBackups(ctx context.Context, d *Deployment, contracts 
 // FollowFinalBackups reports the final backups of a deletion until they have finished, and warns of
 // those that have a problem or fail. It ignores a ComputeContract that it cannot read. If ctx ends while
 // a backup has a problem, it returns that problem with its remedy.
-func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) (obstacle string) {
+func FollowFinalBackups(ctx context.Context, x *Deletion, o *client.DataOptions) (obstacle string) {
 	for _, r := range x.Deployment.Status.Requests {
 		if !slices.Contains(x.Contracts, r.Contract) || !x.Deployment.HasData(r.Contract) {
 			continue
 		}
-		g, warned := DeclaredGuest{x.Deployment, r.Contract}, ""
-		err := Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
+		g, warned := client.DeclaredGuest{Deployment: x.Deployment, Contract: r.Contract}, ""
+		err := client.Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 			cc, err := o.Contracts.ComputeContract(ctx, r.ComputeContract)
 			if err != nil || cc.UID != r.UID {
 				return true, err
@@ -75,7 +76,7 @@ func FollowFinalBackups(ctx context.Context, x *Deletion, o *DataOptions) (obsta
 					o.Warn(obstacle)
 				}
 			}
-			if transfer, ok := transferOf(cc); ok {
+			if transfer, ok := client.TransferOf(cc); ok {
 				o.Report(transfer)
 			}
 			return false, nil

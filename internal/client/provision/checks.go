@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -31,7 +32,7 @@ func ParseChecks(specs []string) ([]v1alpha1.Check, error) {
 }
 
 func parseCheck(spec string) (v1alpha1.Check, error) {
-	check := v1alpha1.Check{Contract: GuestContract}
+	check := v1alpha1.Check{Contract: client.GuestContract}
 	if spec == "" || addressCheck.MatchString(spec) {
 		return check, fmt.Errorf("%q: specify one port (8080), a port and an HTTP path (8080/healthz), or a command", spec)
 	}

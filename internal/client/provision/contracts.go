@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"context"
@@ -10,16 +10,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // ContractEdit returns the fields to patch in a contract, or nil if the contract requires no change.
-type ContractEdit func(d *Deployment, c *v1alpha1.Contract) map[string]string
+type ContractEdit func(d *client.Deployment, c *v1alpha1.Contract) map[string]string
 
 // SetState returns the edit that sets the state of a contract.
 func SetState(state v1alpha1.ContractState) ContractEdit {
-	return func(_ *Deployment, c *v1alpha1.Contract) map[string]string {
+	return func(_ *client.Deployment, c *v1alpha1.Contract) map[string]string {
 		if c.State == state {
 			return nil
 		}
@@ -39,13 +40,13 @@ type ContractChange struct {
 	FieldManager string
 	// Confirm is called before each attempt to patch the deployment. It must not be nil. An error
 	// cancels the change.
-	Confirm func(ctx context.Context, d *Deployment, changed []string) error
+	Confirm func(ctx context.Context, d *client.Deployment, changed []string) error
 }
 
 // ChangeResult is the outcome of a ContractChange.
 type ChangeResult struct {
 	// Deployment includes the change, even after a dry run.
-	Deployment *Deployment
+	Deployment *client.Deployment
 	// Selected lists the names of the selected contracts. Changed lists the names of the contracts
 	// that required a change.
 	Selected, Changed []string
@@ -53,11 +54,11 @@ type ChangeResult struct {
 
 // ChangeContracts edits contracts of a deployment. If another client changes the deployment at the
 // same time, ChangeContracts reads the deployment again and retries.
-func (c *Client) ChangeContracts(ctx context.Context, t Target, change *ContractChange) (*ChangeResult, error) {
-	var d *Deployment
+func ChangeContracts(ctx context.Context, c *client.Client, t client.Target, change *ContractChange) (*ChangeResult, error) {
+	var d *client.Deployment
 	var changed []string
 	contracts := change.Contracts
-	err := retry.RetryOnConflict(Conflicts, func() (err error) {
+	err := retry.RetryOnConflict(client.Conflicts, func() (err error) {
 		if d, err = c.Deployment(ctx, t); err != nil {
 			return err
 		}
@@ -76,7 +77,7 @@ func (c *Client) ChangeContracts(ctx context.Context, t Target, change *Contract
 			}
 			return err
 		}
-		if err := c.checkPowerChange(ctx, d, change.Edit, changed); err != nil {
+		if err := checkPowerChange(ctx, c, d, change.Edit, changed); err != nil {
 			return err
 		}
 		if err := change.Confirm(ctx, d, changed); err != nil {
@@ -92,7 +93,7 @@ func (c *Client) ChangeContracts(ctx context.Context, t Target, change *Contract
 
 // toChange filters the given contract names, and returns the names of the contracts that require a
 // change. It fails if a name is unknown.
-func (change *ContractChange) toChange(d *Deployment, contracts []string) ([]string, error) {
+func (change *ContractChange) toChange(d *client.Deployment, contracts []string) ([]string, error) {
 	declared := d.ContractNames()
 	if len(declared) == 0 {
 		return nil, fmt.Errorf("%s declares no contract", d.Describe())
@@ -108,7 +109,7 @@ func (change *ContractChange) toChange(d *Deployment, contracts []string) ([]str
 		}
 	}
 	if len(unknown) > 0 {
-		return nil, fmt.Errorf("%w; to change several deployments, run the command once for each", NoSuchContract(d, unknown...))
+		return nil, fmt.Errorf("%w; to change several deployments, run the command once for each", client.NoSuchContract(d, unknown...))
 	}
 	return changed, nil
 }
@@ -117,7 +118,7 @@ func (change *ContractChange) toChange(d *Deployment, contracts []string) ([]str
 // it was read. The patch merges contracts by name, so it preserves fields that are unknown to this
 // client. It also preserves the order of the contracts, because that order is part of the published
 // record.
-func (change *ContractChange) send(ctx context.Context, c *Client, d *Deployment, changed []string) error {
+func (change *ContractChange) send(ctx context.Context, c *client.Client, d *client.Deployment, changed []string) error {
 	var order, states []map[string]string
 	for i := range d.Spec.Contracts {
 		contract := &d.Spec.Contracts[i]
@@ -150,21 +151,21 @@ func (change *ContractChange) send(ctx context.Context, c *Client, d *Deployment
 // CheckRequestable returns an error if a request would start no guest, because one of the contracts
 // has ended. If such a contract has just been staged, CheckRequestable waits for the controller,
 // which would miss the staging if the request came first.
-func (c *Client) CheckRequestable(ctx context.Context, d *Deployment, contracts []string) error {
+func CheckRequestable(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
 	if view.HasEnded(d) {
-		return fmt.Errorf("%s has ended; to run it again, %s", d.Describe(), RerunAdvice)
+		return fmt.Errorf("%s has ended; to run it again, %s", d.Describe(), client.RerunAdvice)
 	}
-	ctx, cancel := context.WithTimeout(ctx, stageTimeout)
+	ctx, cancel := context.WithTimeout(ctx, client.StageTimeout)
 	defer cancel()
 	for _, name := range contracts {
-		declared, ended := d.Declared(name), EndedError(d, name)
+		declared, ended := d.Declared(name), client.EndedError(d, name)
 		if declared == nil || ended == nil || d.AwaitsGuest(name) {
 			continue
 		}
 		if declared.State != v1alpha1.ContractStaged {
 			return ended
 		}
-		err := c.awaitOne(ctx, d.Target, "", Goal{custom: func(d *Deployment) (bool, error) { return !view.IsFinal(d.PhaseOf(name)), nil }})
+		err := c.AwaitGoal(ctx, d.Target, "", client.Goal{Custom: func(d *client.Deployment) (bool, error) { return !view.IsFinal(d.PhaseOf(name)), nil }})
 		if err != nil {
 			return fmt.Errorf("contract %s of %s is not Staged yet: check that the controller runs, and try again (%w)", name, d.Describe(), err)
 		}

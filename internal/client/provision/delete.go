@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"context"
@@ -11,13 +11,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Deletion is the planned deletion of a deployment, or of some of its contracts.
 type Deletion struct {
 	// Deployment is the deployment as it was when the deletion was planned.
-	Deployment *Deployment
+	Deployment *client.Deployment
 	// Contracts lists the contracts whose guests the deletion ends.
 	Contracts []string
 }
@@ -25,26 +26,26 @@ type Deletion struct {
 // Whole reports whether the deletion leaves no contract. The deployment itself is then deleted.
 func (x *Deletion) Whole() bool { return x.covers(x.Deployment) }
 
-func (x *Deletion) covers(d *Deployment) bool {
+func (x *Deletion) covers(d *client.Deployment) bool {
 	return !slices.ContainsFunc(d.ContractNames(), func(name string) bool { return !slices.Contains(x.Contracts, name) })
 }
 
 // PlanDeletions returns one Deletion for each deployment that the references name. It changes
 // nothing. A name that does not exist is an error, unless ignoreAbsent is true. In that case, a name
 // without a type never selects an EphemeralInfra, so that a repeated command deletes nothing more.
-func (c *Client) PlanDeletions(ctx context.Context, refs []Reference, ignoreAbsent bool, warnings io.Writer) ([]*Deletion, error) {
+func PlanDeletions(ctx context.Context, c *client.Client, refs []client.Reference, ignoreAbsent bool, warnings io.Writer) ([]*Deletion, error) {
 	var plan []*Deletion
 	for _, r := range refs {
 		for _, x := range plan {
-			if d := x.Deployment; r.mayMeanContractOf(d, refs) {
+			if d := x.Deployment; mayMeanContractOf(r, d, refs) {
 				return nil, fmt.Errorf("%q is a contract of %s, so nothing was deleted: to delete only its guest, specify %s as one argument; "+
-					"to delete a deployment with that name, specify infra/%[1]s or einf/%[1]s", r.Name, d.Describe(), d.GuestName(r.Name, d.Kind != Infras))
+					"to delete a deployment with that name, specify infra/%[1]s or einf/%[1]s", r.Name, d.Describe(), d.GuestName(r.Name, d.Kind != client.Infras))
 			}
 		}
 		d, err := c.FindDeclared(ctx, r)
 		switch {
-		case ignoreAbsent && IsAbsent(err):
-			if isMistyped(err) || isUnchecked(err) {
+		case ignoreAbsent && client.IsAbsent(err):
+			if client.IsMistyped(err) || client.IsUnchecked(err) {
 				fmt.Fprintf(warnings, "Warning: %v\n", err)
 			}
 			continue
@@ -75,32 +76,32 @@ func (c *Client) PlanDeletions(ctx context.Context, refs []Reference, ignoreAbse
 // mayMeanContractOf reports whether a single word could name a contract of the deployment, as it
 // does in the form `NAME CONTRACT` of other commands. The word is unambiguous if one of the other
 // references already names that contract.
-func (r Reference) mayMeanContractOf(d *Deployment, others []Reference) bool {
-	return r.Contract == "" && !r.typed && r.Name != d.Name && len(d.Spec.Contracts) > 1 && d.HasContract(r.Name) &&
-		!slices.ContainsFunc(others, func(o Reference) bool { return o.Name == d.Name && o.Contract == r.Name })
+func mayMeanContractOf(r client.Reference, d *client.Deployment, others []client.Reference) bool {
+	return r.Contract == "" && !r.Typed && r.Name != d.Name && len(d.Spec.Contracts) > 1 && d.HasContract(r.Name) &&
+		!slices.ContainsFunc(others, func(o client.Reference) bool { return o.Name == d.Name && o.Contract == r.Name })
 }
 
 // Delete carries out a planned deletion. It fails if the deployment was recreated since the plan
 // was made, or if deleting the deployment would end a contract that the plan does not include.
-func (c *Client) Delete(ctx context.Context, x *Deletion, serverDryRun bool) error {
+func Delete(ctx context.Context, c *client.Client, x *Deletion, serverDryRun bool) error {
 	var dryRun []string
 	if serverDryRun {
 		dryRun = []string{metav1.DryRunAll}
 	}
-	return retry.RetryOnConflict(Conflicts, func() error {
+	return retry.RetryOnConflict(client.Conflicts, func() error {
 		d, err := c.Deployment(ctx, x.Deployment.Target)
 		switch {
-		case IsAbsent(err):
+		case client.IsAbsent(err):
 			return nil
 		case err != nil:
 			return err
 		case d.Meta.UID != x.Deployment.Meta.UID || x.Whole() && !x.covers(d):
 			return fmt.Errorf("%s has changed in the meantime, so it was not deleted: check it, and run the command again", d.Describe())
 		case !x.Whole():
-			return c.removeContracts(ctx, d, x.Contracts, dryRun)
+			return removeContracts(ctx, c, d, x.Contracts, dryRun)
 		}
 		o := &metav1.DeleteOptions{DryRun: dryRun, Preconditions: &metav1.Preconditions{UID: &d.Meta.UID, ResourceVersion: &d.Meta.ResourceVersion}}
-		if err := c.API.RESTClient().Delete().Resource(d.Kind.Resource).Name(d.Name).Body(o).Do(ctx).Error(); !IsAbsent(err) {
+		if err := c.API.RESTClient().Delete().Resource(d.Kind.Resource).Name(d.Name).Body(o).Do(ctx).Error(); !client.IsAbsent(err) {
 			return err
 		}
 		return nil // The deployment has disappeared since it was read.
@@ -109,7 +110,7 @@ func (c *Client) Delete(ctx context.Context, x *Deletion, serverDryRun bool) err
 
 // removeContracts removes contracts from a deployment, together with their entries in spec.secrets,
 // spec.backups, spec.checks and spec.connections.
-func (c *Client) removeContracts(ctx context.Context, d *Deployment, names, dryRun []string) error {
+func removeContracts(ctx context.Context, c *client.Client, d *client.Deployment, names, dryRun []string) error {
 	spec := map[string][]any{}
 	for _, name := range names {
 		spec["contracts"] = append(spec["contracts"], map[string]string{"name": name, "$patch": "delete"})
@@ -146,13 +147,13 @@ func (c *Client) removeContracts(ctx context.Context, d *Deployment, names, dryR
 }
 
 // AwaitDeletion waits until the guests of a deletion have ended and their names are free.
-func (c *Client) AwaitDeletion(ctx context.Context, x *Deletion) error {
+func AwaitDeletion(ctx context.Context, c *client.Client, x *Deletion) error {
 	d := x.Deployment
 	if x.Whole() {
-		return c.awaitOne(ctx, d.Target, d.Meta.UID, Goal{deleted: true})
+		return c.AwaitGoal(ctx, d.Target, d.Meta.UID, client.Goal{Deleted: true})
 	}
 	for _, name := range x.Contracts {
-		if err := c.awaitOne(ctx, d.Target, d.Meta.UID, Goal{deleted: true, contract: name}); err != nil {
+		if err := c.AwaitGoal(ctx, d.Target, d.Meta.UID, client.Goal{Deleted: true, Contract: name}); err != nil {
 			return err
 		}
 	}

@@ -1,10 +1,11 @@
-package client
+package provision
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -13,7 +14,7 @@ import (
 func TestDataWarnings(t *testing.T) {
 	infra := &v1alpha1.Infra{}
 	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "db", Data: &v1alpha1.ContractData{Paths: []string{"/srv"}}}}
-	o := &LastingOptions{From: &BackupRef{Source: DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: "db"}}}
+	o := &LastingOptions{From: &client.BackupRef{Source: client.DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: "db"}}}
 	require.Empty(t, o.DataWarnings())
 	o.DataPaths = []string{"/srv/", "/opt/a,b"}
 	require.Empty(t, o.DataWarnings())

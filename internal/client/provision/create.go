@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -32,7 +33,7 @@ type GuestOptions struct {
 // contract returns a contract that describes the guest and has the state Requested.
 func (o *GuestOptions) contract() v1alpha1.Contract {
 	c := v1alpha1.Contract{
-		Name: GuestContract, State: v1alpha1.ContractRequested, Image: o.Image, UserData: o.UserData, BidderDIDs: o.Bidders,
+		Name: client.GuestContract, State: v1alpha1.ContractRequested, Image: o.Image, UserData: o.UserData, BidderDIDs: o.Bidders,
 		Architecture: o.Architecture, Isolation: o.Isolation,
 	}
 	if o.ReadyTimeout > 0 {
@@ -60,12 +61,12 @@ func TemporaryDeployment(guest *GuestOptions, ttl time.Duration) *v1alpha1.Ephem
 
 // DeleteTemporary deletes a temporary deployment, which releases its guest. If retryOutage is true,
 // it retries during an outage until ctx is canceled.
-func (c *Client) DeleteTemporary(ctx context.Context, name string, retryOutage bool) (err error) {
-	_ = Poll(ctx, time.Second, func(ctx context.Context) (bool, error) {
+func DeleteTemporary(ctx context.Context, c *client.Client, name string, retryOutage bool) (err error) {
+	_ = client.Poll(ctx, time.Second, func(ctx context.Context) (bool, error) {
 		// The server warns that the deletion ends a guest. Hide that warning, because ending the
 		// guest is the purpose of this request.
 		err = c.API.RESTClient().Delete().Resource("ephemeralinfras").Name(name).WarningHandler(rest.NoWarnings{}).Do(ctx).Error()
-		return !retryOutage || !IsOutage(err), nil
+		return !retryOutage || !client.IsOutage(err), nil
 	})
 	return err
 }

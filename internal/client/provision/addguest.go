@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -32,12 +33,12 @@ func ParseConnection(from, text string) (v1alpha1.Connection, error) {
 }
 
 // AddGuest adds the only contract of d, and its entries, to the Infra with d's name. It returns that Infra.
-func (c *Client) AddGuest(ctx context.Context, d *Deployment, serverDryRun bool) (result *Deployment, err error) {
+func AddGuest(ctx context.Context, c *client.Client, d *client.Deployment, serverDryRun bool) (result *client.Deployment, err error) {
 	o, contract := metav1.PatchOptions{FieldManager: "kubectl-infra"}, d.Spec.Contracts[0]
 	if serverDryRun {
 		o.DryRun = []string{metav1.DryRunAll}
 	}
-	err = retry.RetryOnConflict(Conflicts, func() error {
+	err = retry.RetryOnConflict(client.Conflicts, func() error {
 		old, err := c.Deployment(ctx, d.Target)
 		if err != nil {
 			return err
@@ -48,11 +49,11 @@ func (c *Client) AddGuest(ctx context.Context, d *Deployment, serverDryRun bool)
 		edited := view.AsDeployment(old.Object.DeepCopyObject())
 		spec := edited.Spec
 		spec.Contracts = append(spec.Contracts, contract)
-		spec.Secrets = RestoreEntries(spec.Secrets, d.Spec.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == contract.Name })
-		spec.Backups = RestoreEntries(spec.Backups, d.Spec.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == contract.Name })
-		spec.Checks = RestoreEntries(spec.Checks, d.Spec.Checks, func(e v1alpha1.Check) bool { return e.Contract == contract.Name })
-		spec.Connections = RestoreEntries(spec.Connections, d.Spec.Connections, func(e v1alpha1.Connection) bool { return e.From == contract.Name })
-		patch, err := Diff(old, edited)
+		spec.Secrets = client.RestoreEntries(spec.Secrets, d.Spec.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == contract.Name })
+		spec.Backups = client.RestoreEntries(spec.Backups, d.Spec.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == contract.Name })
+		spec.Checks = client.RestoreEntries(spec.Checks, d.Spec.Checks, func(e v1alpha1.Check) bool { return e.Contract == contract.Name })
+		spec.Connections = client.RestoreEntries(spec.Connections, d.Spec.Connections, func(e v1alpha1.Connection) bool { return e.From == contract.Name })
+		patch, err := client.Diff(old, edited)
 		if err != nil {
 			return err
 		}
@@ -65,7 +66,7 @@ func (c *Client) AddGuest(ctx context.Context, d *Deployment, serverDryRun bool)
 	return result, err
 }
 
-func checkAddition(d *Deployment, contract string, public bool) error {
+func checkAddition(d *client.Deployment, contract string, public bool) error {
 	switch {
 	case d.Meta.DeletionTimestamp != nil:
 		return fmt.Errorf("%s is still being deleted: choose another name, or first run kubectl infra wait %s --for=delete", d.Describe(), d.Name)

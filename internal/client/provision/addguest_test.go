@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"testing"

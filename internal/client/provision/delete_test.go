@@ -1,4 +1,4 @@
-package client
+package provision
 
 import (
 	"io"
@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -17,12 +18,12 @@ import (
 func TestDeleteAcceptsADeploymentThatVanishes(t *testing.T) {
 	t.Parallel()
 	d := view.AsDeployment(&v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}})
-	require.NoError(t, vanishingServer(t).Delete(t.Context(), &Deletion{Deployment: d}, false))
+	require.NoError(t, Delete(t.Context(), vanishingServer(t), &Deletion{Deployment: d}, false))
 }
 
 // vanishingServer returns a client whose server has the Infra "web", but answers each DELETE with
 // NotFound.
-func vanishingServer(t *testing.T) *Client {
+func vanishingServer(t *testing.T) *client.Client {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -35,7 +36,7 @@ func vanishingServer(t *testing.T) *Client {
 		_, _ = io.WriteString(w, `{"kind":"Infra","apiVersion":"socialweb.computer/v1alpha1","metadata":{"name":"web","uid":"1"}}`)
 	}))
 	t.Cleanup(server.Close)
-	c, err := New(&rest.Config{Host: server.URL})
+	c, err := client.New(&rest.Config{Host: server.URL})
 	require.NoError(t, err)
 	return c
 }

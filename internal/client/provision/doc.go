@@ -1,0 +1,2 @@
+// Package provision creates, requests, starts, stops and deletes guests.
+package provision
