@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -78,17 +79,23 @@ func (w *outageWorld) change(ctx context.Context, edit provision.ContractEdit) (
 
 func TestKnownOutageOfThePDSRefusesChanges(t *testing.T) {
 	ctx := t.Context()
-	larger := client.Size{ComputeResources: v1alpha1.ComputeResources{Memory: new(resource.MustParse("2Gi"))}}
+	larger := guestdata.Size{ComputeResources: v1alpha1.ComputeResources{Memory: new(resource.MustParse("2Gi"))}}
 	for name, run := range map[string]func(*outageWorld) (any, error){
-		"restore": func(w *outageWorld) (any, error) { return w.client.Restore(ctx, w.DeclaredGuest, "none", w.options) },
-		"resize":  func(w *outageWorld) (any, error) { return w.client.Resize(ctx, w.DeclaredGuest, larger, w.options) },
-		"move":    func(w *outageWorld) (any, error) { return w.client.Move(ctx, w.DeclaredGuest, "did:plc:b", w.options) },
+		"restore": func(w *outageWorld) (any, error) {
+			return guestdata.Restore(ctx, w.client, w.DeclaredGuest, "none", w.options)
+		},
+		"resize": func(w *outageWorld) (any, error) {
+			return guestdata.Resize(ctx, w.client, w.DeclaredGuest, larger, w.options)
+		},
+		"move": func(w *outageWorld) (any, error) {
+			return guestdata.Move(ctx, w.client, w.DeclaredGuest, "did:plc:b", w.options)
+		},
 		"restart": func(w *outageWorld) (any, error) { return w.change(ctx, provision.Restart) },
 		"stop":    func(w *outageWorld) (any, error) { return w.change(ctx, provision.Stop) },
 		"deploy": func(w *outageWorld) (any, error) {
 			edited := w.Spec.DeepCopy()
 			edited.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
-			return w.client.Reshape(ctx, w.DeclaredGuest, edited, w.options)
+			return guestdata.Reshape(ctx, w.client, w.DeclaredGuest, edited, w.options)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -126,7 +133,7 @@ func TestWaitsNameThePDS(t *testing.T) {
 			w.options.Report = func(p client.Progress) { show(p.Obstacle) }
 			edited := w.Spec.DeepCopy()
 			edited.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
-			_, err := w.client.Reshape(ctx, w.DeclaredGuest, edited, w.options)
+			_, err := guestdata.Reshape(ctx, w.client, w.DeclaredGuest, edited, w.options)
 			return err
 		},
 	} {

@@ -70,7 +70,7 @@ func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, erro
 
 // offerAccounts returns the DIDs of the cluster's own ComputeOffers.
 func (c *Client) offerAccounts(ctx context.Context) ([]string, error) {
-	list, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
+	list, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
 		return nil, nil
 	}

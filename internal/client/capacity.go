@@ -73,7 +73,7 @@ func CapacityAdvice(o *hostingv1.ComputeOffer, needed hostingv1.OfferedCapacity)
 // CheckOwnRoom returns an error if only the account's own offer may host a new contract, and has no room for it
 // or for the bytes that it restores. If anything is unknown, it returns nil, and the request itself shows the result.
 func (c *Client) CheckOwnRoom(ctx context.Context, contract *v1alpha1.Contract, restored int64) error {
-	offer := c.soleOwnOffer(ctx, contract.BidderDIDs)
+	offer := c.SoleOwnOffer(ctx, contract.BidderDIDs)
 	if offer == nil {
 		return nil
 	}
@@ -94,7 +94,7 @@ func checkRoom(offer *HostOffer, contract *v1alpha1.Contract, restored int64) er
 	if exceeded := ExceededLimits("capacity", o.Spec.Capacity, needed); exceeded != nil {
 		return fmt.Errorf("your own offer has no room for the guest: %s\n%s", strings.Join(exceeded, "; "), CapacityAdvice(o, needed))
 	}
-	if fitsAnyHost(restored) {
+	if FitsAnyHost(restored) {
 		return nil
 	}
 	return CheckDisk(o, restored)
@@ -103,8 +103,8 @@ func checkRoom(offer *HostOffer, contract *v1alpha1.Contract, restored int64) er
 // systemBytes is the least that the system of a new guest takes on its host's disk.
 const systemBytes = 1 << 30
 
-// fitsAnyHost reports whether data fits into the space that a host keeps free for each new guest.
-func fitsAnyHost(bytes int64) bool { return bytes < systemBytes }
+// FitsAnyHost reports whether data fits into the space that a host keeps free for each new guest.
+func FitsAnyHost(bytes int64) bool { return bytes < systemBytes }
 
 // CheckDisk returns an error if new guests with the given bytes of data would fill the disks of an offer's hosts.
 func CheckDisk(o *hostingv1.ComputeOffer, data ...int64) error {
@@ -127,7 +127,7 @@ func CheckDisk(o *hostingv1.ComputeOffer, data ...int64) error {
 		units.FormatSize(needed), units.FormatSize(free))
 }
 
-func (o *HostOffer) checkCopy(contract *v1alpha1.Contract, bytes int64, stopFirst bool) error {
+func (o *HostOffer) CheckCopy(contract *v1alpha1.Contract, bytes int64, stopFirst bool) error {
 	size := guestsize.Effective(o.object.Spec.Provider, guestsize.Size(ptr.Deref(contract.Resources, v1alpha1.ComputeResources{})))
 	oldDiskGivesWay := stopFirst && len(excesses(o.object.Spec.Capacity, WithGuest(o.Used, size))) > 0
 	if err := CheckDisk(o.object, bytes); err != nil && !oldDiskGivesWay {
@@ -137,8 +137,8 @@ func (o *HostOffer) checkCopy(contract *v1alpha1.Contract, bytes int64, stopFirs
 	return nil
 }
 
-// soleOwnOffer returns the account's own offer if no other host may bid, and if none of its guests is about to make room.
-func (c *Client) soleOwnOffer(ctx context.Context, bidders []string) *HostOffer {
+// SoleOwnOffer returns the account's own offer if no other host may bid, and if none of its guests is about to make room.
+func (c *Client) SoleOwnOffer(ctx context.Context, bidders []string) *HostOffer {
 	repo, err := c.DefaultRepo(ctx)
 	if err != nil || cmp.Or(strings.Join(bidders, ","), repo.Annotations[AnnotationBidders]) != repo.Status.DID {
 		return nil

@@ -31,7 +31,7 @@ import (
 type Client struct {
 	// API is the typed client for socialweb.computer.
 	API     typed.SocialwebV1alpha1Interface
-	hosting hosting.HostingV1alpha1Interface
+	Hosting hosting.HostingV1alpha1Interface
 	// DialGuest opens the connections to guests. If it is nil, they start at this computer.
 	DialGuest Dialer
 	// failFast limits the retries of reads. See FailFast.
@@ -55,7 +55,7 @@ func New(config *rest.Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{API: api, hosting: hosts}, nil
+	return &Client{API: api, Hosting: hosts}, nil
 }
 
 // FailFast returns a client whose Get and Each retry only once if the server asks for a retry. By
@@ -88,7 +88,7 @@ func (c *Client) ReadOrUseCache(warnings io.Writer, read func(*Client) error) er
 func (c *Client) read(k *Kind) *rest.Request {
 	api := c.API.RESTClient()
 	if k.Hosting {
-		api = c.hosting.RESTClient()
+		api = c.Hosting.RESTClient()
 	}
 	r := api.Get().Resource(k.Resource)
 	if c.failFast {

@@ -29,7 +29,7 @@ func TestBackupOfAStoppedGuest(t *testing.T) {
 	p.Current.Status.Conditions = []metav1.Condition{{
 		Type: v1alpha1.ConditionGuestStopped, Status: metav1.ConditionTrue, Message: "the guest is stopped; the command `kubectl infra start` starts it",
 	}}
-	require.EqualError(t, p.unavailable(p.Current), "only a running guest can be backed up, so run `kubectl infra start shop db` first: the guest is stopped")
+	require.EqualError(t, p.Unavailable(p.Current), "only a running guest can be backed up, so run `kubectl infra start shop db` first: the guest is stopped")
 }
 
 // The user interrupts a wait. The error must say that the operation continues.
@@ -40,6 +40,6 @@ func TestInterruptedWait(t *testing.T) {
 	defer server.Close()
 	c, err := New(&rest.Config{Host: server.URL})
 	require.NoError(t, err)
-	_, err = c.follow(ctx, MovingPair().DeclaredGuest, &DataOptions{Contracts: c}, nil)
+	_, err = c.FollowGuest(ctx, MovingPair().DeclaredGuest, &DataOptions{Contracts: c}, nil)
 	require.ErrorContains(t, err, "the operation continues")
 }

@@ -34,8 +34,8 @@ type DataOptions struct {
 
 func (o *DataOptions) IsDryRun() bool { return o.DryRun == "client" || o.DryRun == "server" }
 
-// confirm calls Confirm unless the operation is a dry run.
-func (o *DataOptions) confirm(ctx context.Context, format string, args ...any) error {
+// ConfirmChange calls Confirm unless the operation is a dry run.
+func (o *DataOptions) ConfirmChange(ctx context.Context, format string, args ...any) error {
 	if o.IsDryRun() {
 		return nil
 	}

@@ -22,9 +22,9 @@ import (
 // condition can describe an earlier attempt, so the controllers get this time to update it.
 const blockedTimeout = 5 * time.Second
 
-// blocked returns the progress of an operation that cannot continue until the user acts.
-func blocked(message string) Progress {
-	return Progress{Obstacle: printable.Line(message), blocked: true}
+// Blocked returns the progress of an operation that cannot continue until the user acts.
+func Blocked(message string) Progress {
+	return Progress{Obstacle: printable.Line(message), Blocked: true}
 }
 
 // Poll calls a function until it returns true or an error, or until ctx ends. The function's context
@@ -40,9 +40,9 @@ func Poll(ctx context.Context, interval time.Duration, done wait.ConditionWithCo
 	return nil
 }
 
-// follow polls a contract and its ComputeContracts until the operation is complete or has failed.
+// FollowGuest polls a contract and its ComputeContracts until the operation is complete or has failed.
 // The function "check" describes the operation's progress. follow returns the last state that it read.
-func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, check func(*GuestPair) (Progress, error)) (p *GuestPair, err error) {
+func (c *Client) FollowGuest(ctx context.Context, g DeclaredGuest, o *DataOptions, check func(*GuestPair) (Progress, error)) (p *GuestPair, err error) {
 	var last Progress
 	var since time.Time
 	err = Poll(ctx, ContractPollInterval, func(ctx context.Context) (bool, error) {
@@ -57,13 +57,13 @@ func (c *Client) follow(ctx context.Context, g DeclaredGuest, o *DataOptions, ch
 			p = read
 			now, err = check(p)
 		}
-		if err != nil || now.ready {
+		if err != nil || now.Ready {
 			return err == nil, err
 		}
-		if !now.blocked || !last.blocked {
+		if !now.Blocked || !last.Blocked {
 			since = time.Now()
 		}
-		if last = now; now.blocked && time.Since(since) >= cmp.Or(now.patience, c.blockedTimeout, blockedTimeout) {
+		if last = now; now.Blocked && time.Since(since) >= cmp.Or(now.patience, c.blockedTimeout, blockedTimeout) {
 			return false, errors.New(now.Obstacle)
 		}
 		o.Report(now)
@@ -113,8 +113,8 @@ func TransferOf(cc *v1alpha1.ComputeContract) (Progress, bool) {
 	return Progress{Step: step, Bytes: t.Bytes, TotalBytes: t.TotalBytes}, true
 }
 
-// unavailable returns an error if the requester cannot reach a guest to back it up.
-func (g DeclaredGuest) unavailable(cc *v1alpha1.ComputeContract) error {
+// Unavailable returns an error if the requester cannot reach a guest to back it up.
+func (g DeclaredGuest) Unavailable(cc *v1alpha1.ComputeContract) error {
 	switch {
 	case compute.Stopped(cc) && compute.Reason(cc, v1alpha1.ConditionGuestStopped) == v1alpha1.ReasonSuspended:
 		return fmt.Errorf("only a running guest can be backed up: %w", StoppedError(cc))
@@ -127,8 +127,8 @@ func (g DeclaredGuest) unavailable(cc *v1alpha1.ComputeContract) error {
 	return nil
 }
 
-// startOf describes a new guest until it has its data, has applied its user data and passes its checks.
-func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
+// StartOf describes a new guest until it has its data, has applied its user data and passes its checks.
+func StartOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	conditions := cc.Status.Conditions
 	configured := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigured)
 	exists, lacksData := view.GuestExists(cc), cc.Spec.Data != nil && !compute.Claimed(cc)
@@ -137,17 +137,17 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	case configured != nil && configured.Status == metav1.ConditionFalse && cc.Status.HeldAt != nil:
 		return Progress{}, fmt.Errorf("the new guest's user data failed: %s", printable.Line(configured.Message))
 	case cc.Status.Phase.Finished() || cc.Spec.Release:
-		return blocked("the new guest has failed or ended: " + cmp.Or(cc.Status.Message, "it was released")), nil
+		return Blocked("the new guest has failed or ended: " + cmp.Or(cc.Status.Message, "it was released")), nil
 	case !exists && cc.Status.Winner != "":
 		return Progress{Step: "A bidder is starting the new guest"}, nil
 	case !exists && failure != nil: // No guest is rented until the storage can be read.
-		return blocked(failure.Message), nil
+		return Blocked(failure.Message), nil
 	case !exists:
-		return biddingOf(cc), nil
+		return BiddingOf(cc), nil
 	case lacksData && transferring:
 		return transfer, nil
 	case lacksData && failure != nil:
-		return blocked(failure.Message), nil
+		return Blocked(failure.Message), nil
 	case lacksData && cc.Spec.Prepare != "" && !compute.Data(cc).Prepared:
 		return Progress{Step: "Running data.prepare"}, nil
 	case lacksData:
@@ -158,14 +158,14 @@ func startOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	if c := compute.Health(cc); c != nil && c.Status != metav1.ConditionTrue && !compute.StoppedOrStopping(cc) {
 		return awaitingChecks(c.Message), nil
 	}
-	return Progress{ready: true}, nil
+	return Progress{Ready: true}, nil
 }
 
-// biddingOf describes a request that no bidder has won.
-func biddingOf(cc *v1alpha1.ComputeContract) Progress {
+// BiddingOf describes a request that no bidder has won.
+func BiddingOf(cc *v1alpha1.ComputeContract) Progress {
 	conditions := cc.Status.Conditions
 	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionBidderFound); c != nil && (compute.NobodyCanBid(cc) || legacyNoOffering(cc, c)) {
-		return blocked(c.Message)
+		return Blocked(c.Message)
 	}
 	if problems := Problems(conditions); len(problems) > 0 && problems[0].Message != "" {
 		return Progress{Obstacle: printable.Line(problems[0].Message)}
@@ -173,9 +173,9 @@ func biddingOf(cc *v1alpha1.ComputeContract) Progress {
 	return Progress{Step: "Waiting for bids"}
 }
 
-// replacementOf describes the replacement of a contract's guest. The function "wanted" reports
+// ReplacementOf describes the replacement of a contract's guest. The function "wanted" reports
 // whether a ComputeContract has the guest that the caller waits for.
-func replacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (Progress, error) {
+func ReplacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (Progress, error) {
 	d := p.Deployment
 	switch {
 	case !p.WantsGuest():
@@ -183,21 +183,21 @@ func replacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 	case d.Status.ObservedGeneration < d.Meta.Generation:
 		return Progress{Step: "Waiting for the controller"}, nil
 	case meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold):
-		return blocked(d.ConditionMessage(v1alpha1.ConditionOnHold)), nil
+		return Blocked(d.ConditionMessage(v1alpha1.ConditionOnHold)), nil
 	case p.Deployment.MoveProblem(p.Contract) != "":
-		return blocked(p.Deployment.MoveProblem(p.Contract)), nil
+		return Blocked(p.Deployment.MoveProblem(p.Contract)), nil
 	case p.Next != nil:
 		return handoverOf(p)
 	case p.Running() && wanted(p.Current):
 		return p.progressOfSuccessor()
 	case p.Current != nil && !p.Current.Spec.Release && (p.Current.Status.HeldAt == nil || p.Current.Spec.Data != nil && !compute.Claimed(p.Current)):
-		return startOf(p.Current) // The contract has no old guest.
+		return StartOf(p.Current) // The contract has no old guest.
 	case EndedError(d, p.Contract) != nil:
-		return blocked(EndedError(d, p.Contract).Error()), nil //nolint:nilerr // the error is the reason for the wait
+		return Blocked(EndedError(d, p.Contract).Error()), nil //nolint:nilerr // the error is the reason for the wait
 	}
 	for _, kind := range []string{v1alpha1.ConditionSecretsAgreed, v1alpha1.ConditionExecuting, v1alpha1.ConditionContractsAdmitted} {
 		if meta.IsStatusConditionFalse(d.Status.Conditions, kind) {
-			return blocked(d.ConditionMessage(kind)), nil
+			return Blocked(d.ConditionMessage(kind)), nil
 		}
 	}
 	if transfer, ok := TransferOf(p.Current); ok {
@@ -214,10 +214,10 @@ func replacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 // progressOfSuccessor describes a new guest that has taken over. It may not work yet if the old guest has ended first.
 func (p *GuestPair) progressOfSuccessor() (Progress, error) {
 	if p.Remembered().Previous == nil {
-		return Progress{ready: true}, nil
+		return Progress{Ready: true}, nil
 	}
-	start, err := startOf(p.Current)
-	if start.ready {
+	start, err := StartOf(p.Current)
+	if start.Ready {
 		start = Progress{Step: "Switching to the new guest"}
 	}
 	return start, err
@@ -225,26 +225,26 @@ func (p *GuestPair) progressOfSuccessor() (Progress, error) {
 
 // handoverOf describes a contract that has an old and a new guest.
 func handoverOf(p *GuestPair) (Progress, error) {
-	start, err := startOf(p.Next)
-	if err != nil || start.blocked || start.Bytes > 0 || !view.GuestExists(p.Next) {
+	start, err := StartOf(p.Next)
+	if err != nil || start.Blocked || start.Bytes > 0 || !view.GuestExists(p.Next) {
 		return start, err
 	}
-	if start.ready {
+	if start.Ready {
 		return Progress{Step: "Switching to the new guest"}, nil
 	}
 	if p.Next.Spec.DataRole != v1alpha1.DataStandby || !p.Running() {
 		return start, nil
 	}
-	return p.progressOfOldGuest(start), nil
+	return p.ProgressOfOldGuest(start), nil
 }
 
-// progressOfOldGuest describes the backups of a move. It returns its argument if there is nothing to report.
-func (p *GuestPair) progressOfOldGuest(otherwise Progress) Progress {
+// ProgressOfOldGuest describes the backups of a move. It returns its argument if there is nothing to report.
+func (p *GuestPair) ProgressOfOldGuest(otherwise Progress) Progress {
 	if transfer, ok := TransferOf(p.Current); ok {
 		return transfer
 	}
 	old := compute.Data(p.Current)
-	switch err := p.unavailable(p.Current); {
+	switch err := p.Unavailable(p.Current); {
 	case old.FinalBackupFailed && !compute.Silent(p.Current):
 		return Progress{Obstacle: "the old guest may still serve until its host has stopped it; --force continues without that"}
 	case old.FinalBackupFailed:
@@ -252,11 +252,11 @@ func (p *GuestPair) progressOfOldGuest(otherwise Progress) Progress {
 	case old.PendingFrom != "": // A rollback does not depend on the old guest.
 		return otherwise
 	case err != nil:
-		return blocked(err.Error())
+		return Blocked(err.Error())
 	}
 	pending := old.FinalBackup == "" && (p.Current.Spec.DataRole == v1alpha1.DataFenced || old.ObservedRequest != string(p.Next.UID))
 	if c := compute.DataFailure(p.Current.Status.Conditions, v1alpha1.ConditionBackedUp); c != nil && pending && !slices.Contains(passableReasons, c.Reason) {
-		return blocked("the old guest cannot be backed up: " + c.Message)
+		return Blocked("the old guest cannot be backed up: " + c.Message)
 	}
 	return otherwise
 }
@@ -267,17 +267,17 @@ var passableReasons = []string{v1alpha1.ReasonOverdue, v1alpha1.ReasonLinkOutsid
 // AwaitData waits until a new guest has received its data. It returns the restored backup's ID, or
 // an empty string if the guest starts empty. It warns if the restore reports a possible loss of data.
 func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions) (id string, err error) {
-	p, err := c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
+	p, err := c.FollowGuest(ctx, g, o, func(p *GuestPair) (Progress, error) {
 		switch request, err := progressOf(p.Deployment); {
 		case compute.Claimed(p.Current):
-			return Progress{ready: true}, nil
+			return Progress{Ready: true}, nil
 		case err != nil:
 			return request, err
 		case p.Current == nil || !view.GuestExists(p.Current) && compute.DataFailure(p.Current.Status.Conditions, v1alpha1.ConditionRestored) == nil:
-			request.ready = false
+			request.Ready = false
 			return request, nil
 		}
-		return startOf(p.Current)
+		return StartOf(p.Current)
 	})
 	if err != nil || compute.Data(p.Current).Restored == v1alpha1.FromNone {
 		return "", err

@@ -79,10 +79,10 @@ func TestObstaclesOfAMove(t *testing.T) {
 	} {
 		p := MovingPair()
 		c.change(p)
-		progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return false })
+		progress, err := ReplacementOf(p, func(*v1alpha1.ComputeContract) bool { return false })
 		require.NoError(t, err, name)
-		assert.False(t, progress.ready, name)
-		assert.Equal(t, c.blocked != "", progress.blocked, name)
+		assert.False(t, progress.Ready, name)
+		assert.Equal(t, c.blocked != "", progress.Blocked, name)
 		assert.Contains(t, progress.Obstacle, c.blocked, name)
 	}
 }
@@ -120,7 +120,7 @@ func TestFollowFailsAtALastingObstacle(t *testing.T) {
 	c.blockedTimeout = 10 * time.Millisecond
 	var reported []string
 	o := &DataOptions{Contracts: c, Report: func(p Progress) { reported = append(reported, p.Obstacle) }}
-	_, err = c.follow(t.Context(), p.DeclaredGuest, o, func(*GuestPair) (Progress, error) { return blocked("the remedy"), nil })
+	_, err = c.FollowGuest(t.Context(), p.DeclaredGuest, o, func(*GuestPair) (Progress, error) { return Blocked("the remedy"), nil })
 	require.EqualError(t, err, "the remedy")
 	assert.Equal(t, "the API server is unavailable", reported[0])
 }
@@ -155,6 +155,6 @@ func TestThrottledPollTimesOut(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	_, err = c.follow(ctx, DeclaredGuest{Deployment: d}, &DataOptions{Contracts: c}, nil)
+	_, err = c.FollowGuest(ctx, DeclaredGuest{Deployment: d}, &DataOptions{Contracts: c}, nil)
 	require.ErrorContains(t, err, "timed out")
 }

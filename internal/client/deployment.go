@@ -76,5 +76,5 @@ func backupsMissing(d *Deployment, contract string) error {
 	if !d.HasData(contract) || d.Declared(contract).State != v1alpha1.ContractRequested {
 		return nil
 	}
-	return DeclaredGuest{d, contract}.requireData()
+	return DeclaredGuest{d, contract}.RequireData()
 }

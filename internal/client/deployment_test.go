@@ -18,5 +18,5 @@ func TestAnEndedJobIsNotAdvisedToStage(t *testing.T) {
 
 	job.Status.EndedAt = new(metav1.Now())
 	require.ErrorContains(t, EndedError(d, "job"), "to get a new disk, "+RerunAdvice)
-	require.Equal(t, RerunAdvice, DeclaredGuest{d, "job"}.replaceAdvice())
+	require.Equal(t, RerunAdvice, DeclaredGuest{d, "job"}.ReplaceAdvice())
 }

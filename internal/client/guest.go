@@ -22,12 +22,12 @@ type GuestRef interface {
 	String() string
 	// ComputeContractName returns the name of the ComputeContract that has or requests the guest.
 	ComputeContractName() (string, error)
-	// endedError returns an error if the contract has ended.
-	endedError() error
-	// waitAdvice and replaceAdvice return instructions for use in error messages. The first
+	// EndedError returns an error if the contract has ended.
+	EndedError() error
+	// waitAdvice and ReplaceAdvice return instructions for use in error messages. The first
 	// explains how to wait for the guest, and the second explains how to get another guest.
 	waitAdvice() string
-	replaceAdvice() string
+	ReplaceAdvice() string
 }
 
 // Guest returns a reference to the guest of a ComputeContract or a deployment. For a deployment,
@@ -83,7 +83,7 @@ func (g DeclaredGuest) ComputeContractName() (string, error) {
 	return computeContract(g.Deployment, g.Contract)
 }
 
-func (g DeclaredGuest) endedError() error { return EndedError(g.Deployment, g.Contract) }
+func (g DeclaredGuest) EndedError() error { return EndedError(g.Deployment, g.Contract) }
 
 func (g DeclaredGuest) waitAdvice() string {
 	return fmt.Sprintf("kubectl infra wait %s --for=contract/%s=Deployed", g.Deployment.Arg(), g.Contract)
@@ -93,7 +93,7 @@ func (g DeclaredGuest) waitAdvice() string {
 // has no effect at that point.
 const RerunAdvice = "delete the EphemeralInfra, and create it again"
 
-func (g DeclaredGuest) replaceAdvice() string {
+func (g DeclaredGuest) ReplaceAdvice() string {
 	if view.HasEnded(g.Deployment) {
 		return RerunAdvice
 	}
@@ -111,7 +111,7 @@ func (g DirectGuest) String() string {
 // ComputeContractName implements GuestRef.
 func (g DirectGuest) ComputeContractName() (string, error) { return g.ComputeContract.Name, nil }
 
-func (g DirectGuest) endedError() error {
+func (g DirectGuest) EndedError() error {
 	s := &g.ComputeContract.Status
 	if !s.Phase.Finished() {
 		return nil
@@ -120,14 +120,14 @@ func (g DirectGuest) endedError() error {
 	if c := meta.FindStatusCondition(s.Conditions, v1alpha1.ConditionDiverged); c != nil && c.Reason == origin.ReasonRestored {
 		return fmt.Errorf("%s is %s", g, state) // The message includes the remedy.
 	}
-	return fmt.Errorf("%s is %s; to get another guest: %s", g, state, g.replaceAdvice())
+	return fmt.Errorf("%s is %s; to get another guest: %s", g, state, g.ReplaceAdvice())
 }
 
 func (g DirectGuest) waitAdvice() string {
 	return fmt.Sprintf("kubectl wait computecontract/%s --for=jsonpath={.status.phase}=Held", g.ComputeContract.Name)
 }
 
-func (g DirectGuest) replaceAdvice() string {
+func (g DirectGuest) ReplaceAdvice() string {
 	if owner := v1alpha1.ControllerOf(g.ComputeContract); owner != nil {
 		return fmt.Sprintf("kubectl infra stage %s/%s %s, then request it", strings.ToLower(owner.Kind), owner.Name, g.ComputeContract.Labels[v1alpha1.LabelContract])
 	}
@@ -154,8 +154,8 @@ func (g DeclaredGuest) Repository() string {
 	return v1alpha1.BackupRepository(g.Deployment.Name, g.Contract)
 }
 
-// requireData returns an error if the contract is not set up for backups.
-func (g DeclaredGuest) requireData() error {
+// RequireData returns an error if the contract is not set up for backups.
+func (g DeclaredGuest) RequireData() error {
 	switch d := g.Deployment; {
 	case d.Kind != Infras:
 		return fmt.Errorf("%s has no backups, because only the contracts of an Infra can declare data", g)

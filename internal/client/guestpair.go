@@ -65,8 +65,8 @@ func (g DeclaredGuest) Remembered() v1alpha1.ContractDataStatus {
 	return find.First(g.Deployment.Status.Data, func(s v1alpha1.ContractDataStatus) bool { return s.Contract == g.Contract })
 }
 
-// backups returns the backups that the status of the contract's objects lists, newest first.
-func (p *GuestPair) backups() []v1alpha1.Backup {
+// Backups returns the backups that the status of the contract's objects lists, newest first.
+func (p *GuestPair) Backups() []v1alpha1.Backup {
 	for _, cc := range []*v1alpha1.ComputeContract{p.Next, p.Current} {
 		if data := compute.Data(cc); len(data.Backups) > 0 && cc.Spec.DataRole != v1alpha1.DataStandby && !cc.Status.Phase.Finished() {
 			return data.Backups

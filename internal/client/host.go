@@ -52,11 +52,11 @@ type HostProblem struct {
 // Host reads the workspace's guests, kept disks and offers. The result contains no handles until
 // you call AddHandles.
 func (c *Client) Host(ctx context.Context) (*Host, error) {
-	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
+	offers, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
-	deployments, err := c.hosting.ManagedDeployments().List(ctx, metav1.ListOptions{})
+	deployments, err := c.Hosting.ManagedDeployments().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func (c *Client) Evict(ctx context.Context, g *HostedGuest, n *Notice) error {
 func (c *Client) Drain(ctx context.Context, o *HostOffer, n *Notice) error {
 	patch, err := specFieldPatch(o.object.UID, "drain", n)
 	if err == nil {
-		_, err = c.hosting.ComputeOffers().Patch(ctx, o.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+		_, err = c.Hosting.ComputeOffers().Patch(ctx, o.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
 	}
 	return err
 }
@@ -98,7 +98,7 @@ func (c *Client) Drain(ctx context.Context, o *HostOffer, n *Notice) error {
 func (c *Client) patchGuest(ctx context.Context, g *HostedGuest, field string, value any) error {
 	patch, err := specFieldPatch(g.object.UID, field, value)
 	if err == nil {
-		_, err = c.hosting.ManagedDeployments().Patch(ctx, g.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+		_, err = c.Hosting.ManagedDeployments().Patch(ctx, g.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
 	}
 	return err
 }

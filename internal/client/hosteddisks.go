@@ -29,7 +29,7 @@ type HostedDisk struct {
 // HostedDisks returns the kept disks that the workspace's ComputeOffers list in their status.
 // Offers with the same provider list the same disks, but each disk is returned only once.
 func (c *Client) HostedDisks(ctx context.Context) ([]HostedDisk, error) {
-	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
+	offers, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (c *Client) DeleteKeptDisk(ctx context.Context, name string, timeout time.D
 			"annotations":     map[string]string{v1alpha1.AnnotationDeleteKeptDisks: strings.Join(append(pending, name), ",")},
 		}})
 		if err == nil {
-			_, err = c.hosting.ComputeOffers().Patch(ctx, offer.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+			_, err = c.Hosting.ComputeOffers().Patch(ctx, offer.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
 		}
 		return err
 	})

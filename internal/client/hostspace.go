@@ -11,7 +11,7 @@ import (
 
 // HostFreeBytes returns [hostspace.Free] for a guest. The space is also unknown if the offers cannot be read.
 func (c *Client) HostFreeBytes(ctx context.Context, cc *v1alpha1.ComputeContract) (bytes int64, known bool) {
-	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	offers, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
 		return 0, false
 	}

@@ -35,7 +35,7 @@ func (v *guestView) addLegacyHandover(status *v1alpha1.GuestStatus) {
 	switch progress, err := handoverOf(v.pair()); {
 	case err != nil:
 		status.State, status.Message = v1alpha1.GuestMoveBlocked, err.Error()
-	case progress.blocked:
+	case progress.Blocked:
 		status.State, status.Message = v1alpha1.GuestMoveBlocked, progress.Obstacle
 	default:
 		status.Message = cmp.Or(progress.Obstacle, progress.Step)

@@ -33,7 +33,7 @@ func NeverHeldError(g GuestRef) error {
 	if declared, ok := g.(DeclaredGuest); ok {
 		elsewhere = declared.Deployment.ManagedElsewhere()
 	}
-	return cmp.Or(elsewhere, g.endedError(), fmt.Errorf("the request for %s was canceled before it had a guest", g))
+	return cmp.Or(elsewhere, g.EndedError(), fmt.Errorf("the request for %s was canceled before it had a guest", g))
 }
 
 // StoredLog opens the log that the requester has stored for a ComputeContract. The caller must

@@ -16,7 +16,7 @@ import (
 // offerFault says why one of this installation's offers cannot start a guest, or returns "". A request knows only the
 // public code of that fault, and the offer has its cause and remedy.
 func (c *Client) offerFault(ctx context.Context, guest *v1alpha1.ComputeContractSpec) string {
-	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	offers, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
 		return "" // A tenant may not read offers.
 	}

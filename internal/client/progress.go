@@ -22,8 +22,8 @@ type Progress struct {
 	Obstacle string
 	// Bytes and TotalBytes measure a transfer of data. TotalBytes is zero if it is unknown.
 	Bytes, TotalBytes int64
-	// blocked is true if the obstacle requires the user's action.
-	ready, blocked bool
+	// Blocked is true if the obstacle requires the user's action.
+	Ready, Blocked bool
 	// patience replaces blockedTimeout for an obstacle that can end by itself.
 	patience time.Duration
 }
@@ -58,7 +58,7 @@ func progressOf(d *Deployment) (Progress, error) {
 	case state.Reason == v1alpha1.ReasonChecksPending || state.Reason == v1alpha1.ReasonCheckFailed:
 		return awaitingChecks(state.Message), nil
 	case status.Phase == v1alpha1.ContractPhaseDeployed:
-		return Progress{Step: "The guest is ready", ready: true}, nil
+		return Progress{Step: "The guest is ready", Ready: true}, nil
 	case state.Reason == v1alpha1.ReasonNobodyAsked && len(d.Spec.Contracts[0].BidderDIDs) == 0:
 		return Progress{}, errors.New("no bidders are allowed: specify --bidder HANDLE, or allow a host with infra-apiserver standalone request-from " +
 			"(the key request.bidders) or with the --bidders flag of infra-controller")
@@ -86,7 +86,7 @@ func (c *Client) AwaitReady(ctx context.Context, t Target, report func(Progress)
 		if err == nil {
 			report(p)
 		}
-		return p.ready, err
+		return p.Ready, err
 	}})
 	if err != nil && current != nil && ctx.Err() == nil {
 		err = fmt.Errorf("%w%s", err, c.offerFaultLine(ctx, current))

@@ -34,7 +34,7 @@ type LedgerRef struct {
 // RequestRebuild sets the rebuild annotation on a ManagedDeployment. If the ManagedDeployment does
 // not exist, RequestRebuild creates a placeholder for the hosting controller to rebuild.
 func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) error {
-	api := c.hosting.ManagedDeployments()
+	api := c.Hosting.ManagedDeployments()
 	d, err := api.Get(ctx, name, metav1.GetOptions{})
 	differs := func(flag, value string) bool { return flag != "" && flag != value }
 	switch {
@@ -86,7 +86,7 @@ func HeldReceipts(ctx context.Context, did, url string) (held []*socialweb.Marke
 // A guest for which the provider has no ledger is reported as lost if the account has rented it from
 // itself and has released it, or if reportLost is true.
 func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLost bool) (names []string, refused error) {
-	offer, err := c.hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
+	offer, err := c.Hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLos
 	var lost []string
 	for _, receipt := range held {
 		d := market.PlaceholderFor(offer, receipt)
-		if _, err := c.hosting.ManagedDeployments().Create(ctx, d, metav1.CreateOptions{FieldManager: "kubectl-infra"}); err != nil && !apierrors.IsAlreadyExists(err) {
+		if _, err := c.Hosting.ManagedDeployments().Create(ctx, d, metav1.CreateOptions{FieldManager: "kubectl-infra"}); err != nil && !apierrors.IsAlreadyExists(err) {
 			refused = errors.Join(refused, err)
 			continue
 		}
@@ -124,7 +124,7 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLos
 // ReportLost tells the bidder of an offer to end receipts of an earlier offer. It replaces the previous instruction.
 func (c *Client) ReportLost(ctx context.Context, offer string, receipts []string) error {
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationLostGuests, strings.Join(receipts, ","))
-	_, err := c.hosting.ComputeOffers().Patch(ctx, offer, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+	_, err := c.Hosting.ComputeOffers().Patch(ctx, offer, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
 	return err
 }
 
@@ -136,7 +136,7 @@ func (c *Client) ReportLost(ctx context.Context, offer string, receipts []string
 // in the ledger.
 func (c *Client) AwaitRebuild(ctx context.Context, name string, deadline time.Time) (deleted bool, err error) {
 	err = Poll(ctx, rebuildPollInterval, func(ctx context.Context) (bool, error) {
-		d, err := c.hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})
+		d, err := c.Hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err): // The bidder deleted it because the guest was released or is lost.
 			deleted = true

@@ -29,12 +29,12 @@ func (c *Client) AwaitStaged(ctx context.Context, g DeclaredGuest) error {
 // AwaitService waits until a contract's guest has its data and passes its checks, and returns its status.data.restored.
 // The caller has just read the backup storage, so a failure of that storage is probably temporary.
 func (c *Client) AwaitService(ctx context.Context, g DeclaredGuest, o *DataOptions) (string, error) {
-	p, err := c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
-		progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
-		if progress.ready {
-			progress, err = startOf(p.Current)
+	p, err := c.FollowGuest(ctx, g, o, func(p *GuestPair) (Progress, error) {
+		progress, err := ReplacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
+		if progress.Ready {
+			progress, err = StartOf(p.Current)
 		}
-		if progress.ready && !p.Deployment.HasGuest(g.Contract) {
+		if progress.Ready && !p.Deployment.HasGuest(g.Contract) {
 			progress = Progress{Step: "Waiting for the controller"}
 		}
 		if p.Current != nil && compute.Reason(p.Current, v1alpha1.ConditionRestored) == v1alpha1.ReasonStorageUnavailable {
@@ -50,11 +50,11 @@ func (c *Client) AwaitService(ctx context.Context, g DeclaredGuest, o *DataOptio
 
 // AwaitGuestStart waits until a contract's first guest has its data and its Secret. It does not wait for checks.
 func (c *Client) AwaitGuestStart(ctx context.Context, g DeclaredGuest, o *DataOptions) (*Deployment, error) {
-	p, err := c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
+	p, err := c.FollowGuest(ctx, g, o, func(p *GuestPair) (Progress, error) {
 		if p.Running() {
-			return Progress{ready: true}, nil
+			return Progress{Ready: true}, nil
 		}
-		return replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
+		return ReplacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
 	})
 	if err != nil {
 		return nil, err
@@ -64,15 +64,15 @@ func (c *Client) AwaitGuestStart(ctx context.Context, g DeclaredGuest, o *DataOp
 
 // AwaitContractReady waits until one guest of a deployment is ready, whatever the state of the others.
 func (c *Client) AwaitContractReady(ctx context.Context, g DeclaredGuest, o *DataOptions) (*Deployment, error) {
-	p, err := c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
-		progress, err := replacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
-		if err != nil || !progress.ready {
+	p, err := c.FollowGuest(ctx, g, o, func(p *GuestPair) (Progress, error) {
+		progress, err := ReplacementOf(p, func(*v1alpha1.ComputeContract) bool { return true })
+		if err != nil || !progress.Ready {
 			return progress, err
 		}
 		if find.First(p.Deployment.Status.Contracts, func(s v1alpha1.ContractStatus) bool { return s.Name == g.Contract }).Phase != v1alpha1.ContractPhaseDeployed {
 			return Progress{Step: "Applying the user data"}, nil
 		}
-		return startOf(p.Current)
+		return StartOf(p.Current)
 	})
 	if err != nil {
 		return nil, err

@@ -45,7 +45,7 @@ type SSHAccess struct {
 func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (*SSHAccess, error) {
 	name, err := g.ComputeContractName()
 	if err == nil {
-		err = g.endedError()
+		err = g.EndedError()
 	}
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 	}
 	a, err := NewSSHAccess(&answer.Status)
 	if err != nil {
-		return nil, fmt.Errorf("the guest of %s is unusable: %w; to get another guest: %s", g, err, g.replaceAdvice())
+		return nil, fmt.Errorf("the guest of %s is unusable: %w; to get another guest: %s", g, err, g.ReplaceAdvice())
 	}
 	a.Notice, a.Dial = notice, c.DialGuest
 	return a, nil

@@ -21,8 +21,8 @@ type BackupSummary struct {
 	Message string `json:"message,omitempty"`
 }
 
-// dataProblem returns the condition that reports a problem with a guest's data, or nil if there is none.
-func dataProblem(conditions []metav1.Condition) *metav1.Condition {
+// DataProblem returns the condition that reports a problem with a guest's data, or nil if there is none.
+func DataProblem(conditions []metav1.Condition) *metav1.Condition {
 	return cmp.Or(compute.DataFailure(conditions, v1alpha1.ConditionBackedUp), compute.DataFailure(conditions, v1alpha1.ConditionRestored))
 }
 
@@ -37,13 +37,13 @@ func (v *guestView) backup() *BackupSummary {
 	}
 	s, p := &BackupSummary{}, v.pair()
 	// The first guest claims the repository with an empty snapshot, which does not count as a backup.
-	if b := p.backups(); len(b) > 1 || len(b) == 1 && (b[0].Kind != v1alpha1.BackupClaim || b[0].Size != 0) {
+	if b := p.Backups(); len(b) > 1 || len(b) == 1 && (b[0].Kind != v1alpha1.BackupClaim || b[0].Size != 0) {
 		s.ID, s.Time, s.Inconsistent = b[0].ID, &b[0].Time, b[0].Inconsistent
 	}
 	if failure := p.Remembered().FinalBackupFailure; failure != "" && !p.Running() {
 		s.Reason, s.Message = v1alpha1.ReasonFinalBackupFailed, failure
 	}
-	if c := v.Condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && dataProblem([]metav1.Condition{*c}) != nil {
+	if c := v.Condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && DataProblem([]metav1.Condition{*c}) != nil {
 		s.Reason, s.Message = c.Reason, c.Message
 	}
 	return s

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -112,20 +113,20 @@ func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) 
 		result.Message, err = requested("deletion"), provision.Delete(ctx, c, &provision.Deletion{Deployment: g.d, Contracts: []string{g.Contract}}, false)
 	case "backup":
 		result.Message = requested("backup")
-		_, err = c.Backup(ctx, g.declared(), false, data)
+		_, err = guestdata.Backup(ctx, c, g.declared(), false, data)
 	case "restore":
 		result.Message = requested("restore")
-		outcome, err = c.Restore(ctx, g.declared(), a.Value, data)
+		outcome, err = guestdata.Restore(ctx, c, g.declared(), a.Value, data)
 	case "abort":
 		result.Message = "The return to the old guest of " + g.Name + " was requested"
-		outcome, err = c.AbortMove(ctx, g.declared(), data)
+		outcome, err = guestdata.AbortMove(ctx, c, g.declared(), data)
 	case "move":
 		dids, failed := s.opts.Identities().ResolveAccounts(ctx, []string{a.Value})
 		if failed != nil {
 			return nil, failf(http.StatusUnprocessableEntity, "invalid host %v", failed)
 		}
 		result.Message = requested("move")
-		outcome, err = c.Move(ctx, g.declared(), dids[0], data)
+		outcome, err = guestdata.Move(ctx, c, g.declared(), dids[0], data)
 	case "open":
 		result.Message = g.Name + " serves port " + a.Value + " at this address until you close the port or the console"
 		if result.URL, err = s.ports.open(ctx, g, a.Value); err != nil {
@@ -181,9 +182,9 @@ func (s *Server) backups(r *http.Request) (*Backups, error) {
 	if g.State == client.StateMoving || g.State == client.StateMoveBlocked {
 		b.Actions = append(b.Actions, s.opts.action(g, "abort", ""))
 	}
-	list, err := s.opts.Contracts.FailFast().Backups(ctx, g.declared())
+	list, err := guestdata.Backups(ctx, s.opts.Contracts.FailFast(), g.declared())
 	if err == nil && g.d.PhaseOf(g.Contract) != v1alpha1.ContractPhaseDeployed { // Only a guest keeps the status current.
-		list, err = s.opts.Contracts.FailFast().StoredBackups(ctx, g.declared().BackupRepository())
+		list, err = guestdata.StoredBackups(ctx, s.opts.Contracts.FailFast(), guestdata.RepositoryOf(g.declared()))
 	}
 	switch {
 	case err != nil && explain(err).status != http.StatusUnprocessableEntity:

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -154,7 +155,7 @@ func updatableGuest(ctx context.Context, c *client.Client, g client.DeclaredGues
 	case p.Running() && compute.Reason(p.Current, v1alpha1.ConditionSecretCurrent) == v1alpha1.ReasonNotApproved:
 		err = fmt.Errorf("the guest is not approved for the Secret: review it, and run kubectl infra agree %s", g.Args())
 	default:
-		err = p.CheckBackup()
+		err = guestdata.CheckBackup(p)
 	}
 	return p.Current, err
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -139,7 +140,7 @@ func (u *ProjectUpdate) growFirst(ctx context.Context, wanted *v1alpha1.Contract
 		o.StopFirst, o.IgnoreChecks = true, true
 	}
 	edited.Resources, edited.BidderDIDs = wanted.Resources, wanted.BidderDIDs
-	if _, err := u.Client.Reshape(ctx, g, edited, &o); err != nil {
+	if _, err := guestdata.Reshape(ctx, u.Client, g, edited, &o); err != nil {
 		return err
 	}
 	u.Project.Infra, err = u.Client.Deployment(ctx, g.Deployment.Target)

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -122,7 +123,7 @@ func (p *liveProject) Write(ctx context.Context, secret project.Secret) error {
 
 // save declares the new directories before it writes the Secret, so that no service can fill one that is not backed up.
 func (p *liveProject) save(ctx context.Context, data map[string][]byte) error {
-	d, err := p.Client.SetDataPaths(ctx, p.stored.Guest(), p.paths, p.Options)
+	d, err := guestdata.SetDataPaths(ctx, p.Client, p.stored.Guest(), p.paths, p.Options)
 	if err != nil {
 		return fmt.Errorf("the project's new directories cannot be added to its backups: %w", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -79,7 +80,7 @@ func (u *ProjectUpdate) askWithData(ctx context.Context, g client.DeclaredGuest,
 	}
 	if errors.Is(err, errNoRunner) && !u.Options.IsDryRun() {
 		u.report("Taking a backup, with which the controller installs the project's runner")
-		_, failed := u.Client.Backup(ctx, g, false, u.Options)
+		_, failed := guestdata.Backup(ctx, u.Client, g, false, u.Options)
 		if u.runner, err = openRunner(ctx, u.Connect, g, version); err != nil {
 			err = errors.Join(err, failed)
 		}
@@ -158,7 +159,7 @@ func (u *ProjectUpdate) backUpNewData(ctx context.Context, g client.DeclaredGues
 }
 
 func (u *ProjectUpdate) backUp(ctx context.Context, g client.DeclaredGuest) (id string, _ error) {
-	backup, err := u.Client.Backup(ctx, g, false, u.Options)
+	backup, err := guestdata.Backup(ctx, u.Client, g, false, u.Options)
 	if err != nil {
 		return "", err
 	}
@@ -194,7 +195,7 @@ func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (
 	if err != nil || !moving && equality.Semantic.DeepEqual(g.Deployment.Declared(g.Contract), wanted) {
 		return g.Deployment, err
 	}
-	result, err := u.Client.Reshape(ctx, g, wanted, u.Options)
+	result, err := guestdata.Reshape(ctx, u.Client, g, wanted, u.Options)
 	if err != nil {
 		return nil, fmt.Errorf("the project is up to date, but its guest is not: %w", err)
 	}
@@ -209,7 +210,7 @@ func (u *ProjectUpdate) updateBeforeStart(ctx context.Context, wanted *v1alpha1.
 	}
 	now := *u.Options
 	now.Wait = false
-	result, err := u.Client.Reshape(ctx, p.stored.Guest(), wanted, &now)
+	result, err := guestdata.Reshape(ctx, u.Client, p.stored.Guest(), wanted, &now)
 	if err != nil {
 		return nil, err
 	}
@@ -257,7 +258,7 @@ func (u *ProjectUpdate) raiseLimitFirst(ctx context.Context, wanted *v1alpha1.Co
 	if wanted.SizeLimit() <= g.Deployment.Declared(g.Contract).Data.SizeLimit() {
 		return nil
 	}
-	result, err := u.Client.SetBackupLimit(ctx, g, wanted.MaxSize, u.Options)
+	result, err := guestdata.SetBackupLimit(ctx, u.Client, g, wanted.MaxSize, u.Options)
 	if err != nil {
 		return fmt.Errorf("the project was not updated: %w", err)
 	}

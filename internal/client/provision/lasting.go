@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -47,7 +48,7 @@ type LastingOptions struct {
 	// Prepare is the script of data.prepare. It is optional.
 	Prepare string
 	// From is the backup that the guest starts with. It is optional.
-	From *client.BackupRef
+	From *guestdata.BackupRef
 }
 
 // LastingDeployment returns an Infra that has one guest. If the options include a TTL, it returns
@@ -105,7 +106,7 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 		data.From, data.RestoreToken = o.From.Value(), rand.Text()
 		if d, name := o.From.Source.Deployment, o.From.Source.Contract; d != nil && d.HasData(name) && d.Spec.BackupOf(name) != nil {
 			binding.SecretRef = d.Spec.BackupOf(name).SecretRef
-			client.RaiseLimit(data, d.Declared(name).Data.SizeLimit())
+			guestdata.RaiseLimit(data, d.Declared(name).Data.SizeLimit())
 			if len(data.Paths) == 0 {
 				data.Paths = d.Declared(name).Data.Paths
 			}
@@ -121,7 +122,7 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 	case len(data.Paths) == 0:
 		return nil
 	}
-	client.RaiseLimit(data, client.LimitForDisk(c.Resources))
+	guestdata.RaiseLimit(data, guestdata.LimitForDisk(c.Resources))
 	data.MaxSize = cmp.Or(o.MaxBackupSize, data.MaxSize)
 	words := []string{"mkdir", "-p"}
 	for i, dir := range data.Paths {

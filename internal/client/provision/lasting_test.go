@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -14,7 +15,7 @@ import (
 func TestDataWarnings(t *testing.T) {
 	infra := &v1alpha1.Infra{}
 	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "db", Data: &v1alpha1.ContractData{Paths: []string{"/srv"}}}}
-	o := &LastingOptions{From: &client.BackupRef{Source: client.DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: "db"}}}
+	o := &LastingOptions{From: &guestdata.BackupRef{Source: client.DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: "db"}}}
 	require.Empty(t, o.DataWarnings())
 	o.DataPaths = []string{"/srv/", "/opt/a,b"}
 	require.Empty(t, o.DataWarnings())

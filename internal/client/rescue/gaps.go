@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -75,7 +75,7 @@ func (p *Plan) warnOfRisks(offer *Offer) {
 	if p.rescue.Location.Name != "" || !p.Has(recoverplan.InPlace) {
 		return
 	}
-	if offer != nil && offer.Annotations[client.AnnotationBackupsOnSameDisk] == "true" {
+	if offer != nil && offer.Annotations[guestdata.AnnotationBackupsOnSameDisk] == "true" {
 		p.warnf("the backups are on this machine's own disk, and would be lost with it. " +
 			"Copy their directory regularly, or store them elsewhere: sudo infra-apiserver standalone setup --backups URL")
 	}

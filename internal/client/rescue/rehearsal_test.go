@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -78,7 +78,7 @@ func TestRehearsalFailsIfDeclaredDataWouldNotReturn(t *testing.T) {
 func TestRehearsalWarns(t *testing.T) {
 	for want, change := range map[string]func(*site){
 		"^$":                      func(*site) {},
-		"this machine's own disk": func(s *site) { s.offer.Annotations = map[string]string{client.AnnotationBackupsOnSameDisk: "true"} },
+		"this machine's own disk": func(s *site) { s.offer.Annotations = map[string]string{guestdata.AnnotationBackupsOnSameDisk: "true"} },
 		"current key":             func(s *site) { s.ring = [][]byte{ownKey, savedKey} },
 	} {
 		t.Run(want, func(t *testing.T) {

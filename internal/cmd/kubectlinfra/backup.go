@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 )
@@ -30,7 +31,7 @@ func newBackup(f *factory, s Streams) *cobra.Command {
 			return usage(cmd, "--output prints the completed backup, so it cannot be combined with --wait=false or --dry-run")
 		}
 		o.DropDamaged = dropDamaged
-		backup, err := c.Backup(ctx, g, claim, o)
+		backup, err := guestdata.Backup(ctx, c, g, claim, o)
 		switch {
 		case err != nil:
 		case backup == nil:

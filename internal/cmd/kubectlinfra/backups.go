@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -79,7 +80,7 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) err
 		if err != nil {
 			return err
 		}
-		return o.printPasswords(&client.BackupAccess{Repository: "INFRA/CONTRACT", Passwords: passwords})
+		return o.printPasswords(&guestdata.BackupAccess{Repository: "INFRA/CONTRACT", Passwords: passwords})
 	case len(args) == 0:
 		return o.printRepositories(ctx, c, contracts)
 	}
@@ -88,7 +89,7 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) err
 	case err != nil:
 		return err
 	case o.password:
-		access, err := contracts.RepositoryAccess(ctx, r)
+		access, err := guestdata.RepositoryAccess(ctx, contracts, r)
 		if err != nil {
 			return err
 		}
@@ -101,7 +102,7 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) err
 		o.warnOfSecrets(answer.Manifest)
 		return o.encode(answer.Manifest, cmp.Or(o.output, "yaml"))
 	}
-	list, err := contracts.StoredBackups(ctx, r)
+	list, err := guestdata.StoredBackups(ctx, contracts, r)
 	if err != nil {
 		return err
 	}
@@ -137,7 +138,7 @@ func secretRef(text string) v1alpha1.SecretReference {
 }
 
 // repository returns the repository that the arguments name, even if its Infra or contract was deleted.
-func (o *backupsOptions) repository(ctx context.Context, f *factory, contracts *client.Client, args []string) (r client.BackupRepository, err error) {
+func (o *backupsOptions) repository(ctx context.Context, f *factory, contracts *client.Client, args []string) (r guestdata.BackupRepository, err error) {
 	_, g, absent := f.contract(ctx, args)
 	switch {
 	case absent != nil && !client.IsAbsent(absent):
@@ -145,14 +146,14 @@ func (o *backupsOptions) repository(ctx context.Context, f *factory, contracts *
 	case absent == nil && g.Deployment.Declared(g.Contract) == nil:
 		absent = client.NoSuchContract(g.Deployment, strconv.Quote(g.Contract))
 	case absent == nil && o.secret == "":
-		return g.BackupRepository(), nil
+		return guestdata.RepositoryOf(g), nil
 	}
 	_, ref, err := f.open(args[0])
 	if err != nil {
 		return r, err
 	}
 	q := recovery.BackupQuery{Name: ref.Name, Contract: cmp.Or(ref.Contract, strings.Join(args[1:], "")), Secret: secretRef(o.secret)}
-	if r, err = contracts.FindRepository(ctx, q); err != nil && absent != nil {
+	if r, err = guestdata.FindRepository(ctx, contracts, q); err != nil && absent != nil {
 		err = fmt.Errorf("%w; %s", absent, err.Error())
 	}
 	return r, err
@@ -160,11 +161,11 @@ func (o *backupsOptions) repository(ctx context.Context, f *factory, contracts *
 
 // printRepositories prints the repositories that it can read, and returns the errors of the others.
 func (o *backupsOptions) printRepositories(ctx context.Context, c, contracts *client.Client) error {
-	repositories, err := c.BackupRepositories(ctx, contracts, secretRef(o.secret))
+	repositories, err := guestdata.BackupRepositories(ctx, c, contracts, secretRef(o.secret))
 	if err != nil {
 		return err
 	}
-	lists, rows := []client.BackupList{}, [][]string{{"NAME", "STATE", "BACKUPS", "SIZE", "LAST BACKUP"}}
+	lists, rows := []guestdata.BackupList{}, [][]string{{"NAME", "STATE", "BACKUPS", "SIZE", "LAST BACKUP"}}
 	for _, r := range repositories {
 		answer, failed := contracts.Recovery().QueryBackups(ctx, r.BackupQuery)
 		if failed != nil {
@@ -181,7 +182,7 @@ func (o *backupsOptions) printRepositories(ctx context.Context, c, contracts *cl
 		if o.output == "name" {
 			row = row[:1]
 		}
-		lists, rows = append(lists, client.BackupList{Repository: r.String(), Items: answer.Backups}), append(rows, row)
+		lists, rows = append(lists, guestdata.BackupList{Repository: r.String(), Items: answer.Backups}), append(rows, row)
 	}
 	switch {
 	case o.output == "json" || o.output == "yaml":
@@ -195,7 +196,7 @@ func (o *backupsOptions) printRepositories(ctx context.Context, c, contracts *cl
 	return cmp.Or(table(o.Out, rows), err)
 }
 
-func (o *backupsOptions) printTable(list *client.BackupList) error {
+func (o *backupsOptions) printTable(list *guestdata.BackupList) error {
 	var rows [][]string
 	if len(list.Items) > 0 && !o.noHeaders && o.output != "name" {
 		rows = append(rows, []string{"ID", "TIME", "AGE", "SIZE", "KIND", "GENERATION"})
@@ -221,7 +222,7 @@ func (o *backupsOptions) printTable(list *client.BackupList) error {
 }
 
 // printPasswords prints only the passwords to standard output, so that restic can read them from a file.
-func (o *backupsOptions) printPasswords(access *client.BackupAccess) error {
+func (o *backupsOptions) printPasswords(access *guestdata.BackupAccess) error {
 	if o.output != "" {
 		return o.encode(access, o.output)
 	}
@@ -242,7 +243,7 @@ func (f *factory) completeBackups(cmd *cobra.Command, args []string, _ string) (
 	}
 	contracts, g, err := f.guest(ctx, args)
 	if declared, ok := g.(client.DeclaredGuest); ok && err == nil {
-		if list, err := contracts.Backups(ctx, declared); err == nil {
+		if list, err := guestdata.Backups(ctx, contracts, declared); err == nil {
 			for _, b := range list.Items {
 				ids = append(ids, fmt.Sprintf("%s\t%s %s", view.ShortID(b.ID), b.Time.UTC().Format(time.RFC3339), b.Kind))
 			}

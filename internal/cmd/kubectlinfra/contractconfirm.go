@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -52,7 +53,7 @@ func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, cha
 // warnOfUnsavedMounts names the mounts of a Compose project that the final backup does not contain.
 func (f *factory) warnOfUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, ending []string) {
 	if contracts, err := f.contracts(c); err == nil { // Ending a guest does not require this client.
-		contracts.WarnOfUnsavedMounts(ctx, d, ending, func(message string) { fmt.Fprintln(f.warnings, "Warning: "+message) })
+		guestdata.WarnOfUnsavedMounts(ctx, contracts, d, ending, func(message string) { fmt.Fprintln(f.warnings, "Warning: "+message) })
 	}
 }
 

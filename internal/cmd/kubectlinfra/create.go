@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -182,12 +183,12 @@ func (o *createOptions) withData(ctx context.Context, f *factory, lasting *provi
 
 // source returns the backup that --from names, or nil without that flag. A client dry run reads the
 // cluster only if the flags are incomplete.
-func (o *createOptions) source(ctx context.Context, f *factory) (*client.BackupRef, error) {
+func (o *createOptions) source(ctx context.Context, f *factory) (*guestdata.BackupRef, error) {
 	switch {
 	case o.from == "":
 		return nil, nil
-	case o.dryRun == dryRunClient && len(o.data) > 0 && !client.IsLatest(o.from):
-		return client.ParseBackupRef(o.from)
+	case o.dryRun == dryRunClient && len(o.data) > 0 && !guestdata.IsLatest(o.from):
+		return guestdata.ParseBackupRef(o.from)
 	}
 	c, err := f.client()
 	if err != nil {
@@ -197,7 +198,7 @@ func (o *createOptions) source(ctx context.Context, f *factory) (*client.BackupR
 	if err != nil {
 		return nil, err
 	}
-	return c.FindBackup(ctx, client.DeclaredGuest{}, o.from, data)
+	return guestdata.FindBackup(ctx, c, client.DeclaredGuest{}, o.from, data)
 }
 
 // awaitData waits until the guest has its data, and says if that data comes from an earlier guest.

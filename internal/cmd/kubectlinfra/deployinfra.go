@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/compose"
@@ -46,8 +47,8 @@ func (r *deployRun) infra(ctx context.Context) (*client.Deployment, error) {
 	}
 	d := view.AsDeployment(r.stored.Infra.Object.DeepCopyObject())
 	c, changed := d.Declared(client.GuestContract), r.cmd.Flags().Changed
-	size := client.Size{ComputeResources: guest.Resources, MaxBackupSize: r.backupLimit.size}
-	*c = *r.stored.Guest().Resized(size, func(message string) { r.warn("%s", message) })
+	size := guestdata.Size{ComputeResources: guest.Resources, MaxBackupSize: r.backupLimit.size}
+	*c = *guestdata.Resized(r.stored.Guest(), size, func(message string) { r.warn("%s", message) })
 	for flag, apply := range map[string]func(){
 		"image": func() { c.Image = guest.Image }, "bidder": func() { c.BidderDIDs = guest.Bidders }, "port": func() { c.Ports = ports },
 		"architecture": func() { c.Architecture = guest.Architecture }, "isolation": func() { c.Isolation = guest.Isolation },
@@ -118,7 +119,7 @@ func (r *deployRun) preview(ctx context.Context, wanted *client.Deployment) (err
 		if r.stored.Infra == nil {
 			_, err = provision.Create(ctx, r.client, wanted, true)
 		} else {
-			_, err = r.client.Reshape(ctx, r.stored.Guest(), wanted.Declared(client.GuestContract), r.options)
+			_, err = guestdata.Reshape(ctx, r.client, r.stored.Guest(), wanted.Declared(client.GuestContract), r.options)
 		}
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/client/routing"
@@ -200,7 +201,7 @@ func (r *deployRun) offerRestore(ctx context.Context, g client.DeclaredGuest) er
 		return nil
 	}
 	r.yes = true
-	if _, err := r.client.Restore(ctx, g, r.backupToRestore, r.options); err != nil {
+	if _, err := guestdata.Restore(ctx, r.client, g, r.backupToRestore, r.options); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(r.Out, "%s restored\n", g.Deployment.Target)

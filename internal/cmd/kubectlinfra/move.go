@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 )
 
 // newMove returns `kubectl infra move`.
@@ -38,14 +39,14 @@ func newMove(f *factory, s Streams) *cobra.Command {
 	completeFlag(cmd, "to", f.completeHosts)
 	return m.complete(cmd, f, func(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions) error {
 		if abort {
-			result, err := c.AbortMove(ctx, g, o)
+			result, err := guestdata.AbortMove(ctx, c, g, o)
 			if err != nil {
 				return err
 			}
 			return m.printResult(result, g.Contract, "move aborted", "abort requested")
 		}
 		if to == "" {
-			result, err := c.ContinueMove(ctx, g, o)
+			result, err := guestdata.ContinueMove(ctx, c, g, o)
 			if err != nil {
 				return err
 			}
@@ -55,7 +56,7 @@ func newMove(f *factory, s Streams) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("--to %w", err)
 		}
-		result, err := c.Move(ctx, g, dids[0], o)
+		result, err := guestdata.Move(ctx, c, g, dids[0], o)
 		if err != nil {
 			return err
 		}

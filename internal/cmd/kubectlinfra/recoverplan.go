@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/rescue"
 	"socialweb.computer/infra-apiserver/internal/client/routing"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
@@ -107,7 +108,7 @@ func (f *factory) warnOfRecovery(ctx context.Context, s Streams, c *client.Clien
 	if err != nil {
 		return
 	}
-	for _, warning := range c.RecoveryWarnings(ctx, g, contracts) {
+	for _, warning := range guestdata.RecoveryWarnings(ctx, c, g, contracts) {
 		fmt.Fprintln(s.Err, "Warning: "+warning)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -31,7 +32,7 @@ func newResize(f *factory, s Streams) *cobra.Command {
 	limit.add(cmd.Flags())
 	m.addMoveFlags(cmd)
 	return m.complete(cmd, f, func(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions) error {
-		result, err := c.Resize(ctx, g, client.Size{ComputeResources: size.resources(cmd), MaxBackupSize: limit.size}, o)
+		result, err := guestdata.Resize(ctx, c, g, guestdata.Size{ComputeResources: size.resources(cmd), MaxBackupSize: limit.size}, o)
 		if err != nil {
 			return err
 		}

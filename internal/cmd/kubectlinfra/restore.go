@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 )
 
 // newRestore returns `kubectl infra restore`.
@@ -33,7 +34,7 @@ func newRestore(f *factory, s Streams) *cobra.Command {
 		if g.Deployment.IsProject() {
 			o.Warn("the current Compose project will run on the restored data; if the backup is from before an update that you have not rolled back, first run kubectl infra deploy --rollback")
 		}
-		result, err := c.Restore(ctx, g, from, o)
+		result, err := guestdata.Restore(ctx, c, g, from, o)
 		if err != nil {
 			return err
 		}

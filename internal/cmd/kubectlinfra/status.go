@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
@@ -119,9 +120,9 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 	}
 	problems := o.selected(w, subjects)
 	o.notes = slices.DeleteFunc(problem.Notes(w, o.Clock.Now()), func(p problem.Problem) bool { return len(subjects) > 0 && !slices.ContainsFunc(subjects, p.Concerns) })
-	if contracts, err := f.contracts(c); err == nil && contracts.BackupsLackSavedKey(ctx, w) {
+	if contracts, err := f.contracts(c); err == nil && guestdata.BackupsLackSavedKey(ctx, contracts, w) {
 		if o.output == "" {
-			fmt.Fprintln(o.Err, "Warning: "+client.ExportKeyAdvice)
+			fmt.Fprintln(o.Err, "Warning: "+guestdata.ExportKeyAdvice)
 		} else {
 			o.notes = append(o.notes, problem.KeyNotExported())
 		}

@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	backupcontroller "socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/container"
@@ -83,7 +83,7 @@ func (s *status) reportBackups(ctx context.Context, r *report) {
 		r.line("", "Warning: that directory would be lost with this machine's disk. Store the backups elsewhere: %s", s.command("setup --backups URL"))
 	}
 	if s.service().keyNeverExported {
-		r.line("Key", "Warning: %s", strings.Replace(client.ExportKeyAdvice, "kubectl infra", "kubectl-infra", 1))
+		r.line("Key", "Warning: %s", strings.Replace(guestdata.ExportKeyAdvice, "kubectl infra", "kubectl-infra", 1))
 	}
 }
 
@@ -101,8 +101,8 @@ func sameDevice(a, b string) bool {
 
 // annotated tells the plugin through the offer whether it must warn about the location of the backups.
 func (c *Config) annotated(offer *hosting.ComputeOffer) *hosting.ComputeOffer {
-	if delete(offer.Annotations, client.AnnotationBackupsOnSameDisk); c.Request != nil && c.backsUpToOwnDisk() {
-		metav1.SetMetaDataAnnotation(&offer.ObjectMeta, client.AnnotationBackupsOnSameDisk, "true")
+	if delete(offer.Annotations, guestdata.AnnotationBackupsOnSameDisk); c.Request != nil && c.backsUpToOwnDisk() {
+		metav1.SetMetaDataAnnotation(&offer.ObjectMeta, guestdata.AnnotationBackupsOnSameDisk, "true")
 	}
 	return offer
 }

@@ -21,6 +21,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
+	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
@@ -81,7 +82,7 @@ func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
 	if s.repo, err = c.API.AtprotoRepos().Get(ctx, installation.RepoName, metav1.GetOptions{}); err != nil {
 		return err
 	}
-	if s.keyNeverExported, err = c.KeyNeverExported(ctx); err != nil {
+	if s.keyNeverExported, err = guestdata.KeyNeverExported(ctx, c); err != nil {
 		return err
 	}
 	w := diagnosis.ReadWorkspace(ctx, c, c)

@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"net/http"
@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -28,16 +29,16 @@ func TestAnOutageDoesNotHideAnUnsavedRecoveryKey(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	defer server.Close()
-	c, err := New(&rest.Config{Host: server.URL})
+	c, err := client.New(&rest.Config{Host: server.URL})
 	require.NoError(t, err)
-	warnings := c.RecoveryWarnings(t.Context(), shopDatabase(), c)
+	warnings := RecoveryWarnings(t.Context(), c, shopDatabase(), c)
 	require.Len(t, warnings, 1)
 	require.Contains(t, warnings[0], "cannot tell whether you have saved the recovery key")
 }
 
 // shopDatabase returns a contract that declares /srv as data.
-func shopDatabase() DeclaredGuest {
+func shopDatabase() client.DeclaredGuest {
 	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
 	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "db", Data: &v1alpha1.ContractData{Paths: []string{"/srv"}}}}
-	return DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: "db"}
+	return client.DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: "db"}
 }

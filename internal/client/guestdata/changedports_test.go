@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -19,8 +20,8 @@ func TestAMoveNamesOnlyThePortsThatHaveChanged(t *testing.T) {
 		}
 		return cc
 	}
-	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "git"}, Spec: v1alpha1.InfraSpec{Contracts: []v1alpha1.Contract{{Name: GuestContract}}}}
-	g := DeclaredGuest{view.AsDeployment(infra), GuestContract}
+	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "git"}, Spec: v1alpha1.InfraSpec{Contracts: []v1alpha1.Contract{{Name: client.GuestContract}}}}
+	g := client.DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: client.GuestContract}
 	require.Equal(t, "the host has chosen new addresses: port 2222 is now at 192.0.2.1:21849 instead of 192.0.2.1:21345. "+
 		"For a port that stays the same, run: kubectl infra expose git guest PORT --tcp --public", changedPorts(g, guest(1, 21345, 80), guest(2, 21849, 80)))
 	require.Empty(t, changedPorts(g, guest(1, 21345, 80), guest(2, 21345, 80)))

@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -24,7 +25,7 @@ type Size struct {
 func (s Size) changesGuest() bool { return s.ComputeResources != v1alpha1.ComputeResources{} }
 
 // Resized returns a copy of the contract with another size. A new disk raises data.maxSize, unless the user has set it.
-func (g DeclaredGuest) Resized(size Size, warn func(string)) *v1alpha1.Contract {
+func Resized(g client.DeclaredGuest, size Size, warn func(string)) *v1alpha1.Contract {
 	c := g.Deployment.Declared(g.Contract).DeepCopy()
 	switch suitable := LimitForDisk(&size.ComputeResources); {
 	case c.Data == nil:
@@ -47,34 +48,34 @@ func (g DeclaredGuest) Resized(size Size, warn func(string)) *v1alpha1.Contract 
 }
 
 // Resize replaces a contract's guest with one of another size. The guest stays if only data.maxSize changes.
-func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *DataOptions) (*DataResult, error) {
+func Resize(ctx context.Context, c *client.Client, g client.DeclaredGuest, size Size, o *client.DataOptions) (*client.DataResult, error) {
 	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err == nil && size.MaxBackupSize != nil {
-		err = g.requireData()
+		err = g.RequireData()
 	}
 	if err != nil {
 		return nil, err
 	}
-	edited := g.Resized(size, o.Warn)
+	edited := Resized(g, size, o.Warn)
 	isSize := func(r *v1alpha1.ComputeResources) bool { return equality.Semantic.DeepEqual(r, edited.Resources) }
 	keepsGuest := !size.changesGuest() || p.Running() && isSize(p.Spec.Resources) && isSize(p.Current.Spec.Resources)
 	fate := "The guest declares no data, so it loses all its files."
 	switch {
 	case keepsGuest && !equality.Semantic.DeepEqual(p.Spec.Data, edited.Data):
-		return c.SetBackupLimit(ctx, g, edited.Data.MaxSize, o)
+		return SetBackupLimit(ctx, c, g, edited.Data.MaxSize, o)
 	case keepsGuest:
-		return &DataResult{Deployment: g.Deployment, Completed: true}, nil
+		return &client.DataResult{Deployment: g.Deployment, Completed: true}, nil
 	case p.Running() && p.Spec.Data != nil:
-		fate, err = "The guest loses all files outside "+p.paths()+".", p.checkHandover()
+		fate, err = "The guest loses all files outside "+paths(p)+".", checkHandover(p)
 	}
 	if p.Running() {
-		if err := cmp.Or(err, p.requireReplace(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
+		if err := cmp.Or(err, requireReplace(p), checkOwnDisk(ctx, c, edited, dataToMove(p), o), checkStopFirst(p, o)); err != nil {
 			return nil, err
 		}
 		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
-		if err := o.confirmReplacement(ctx, p, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+p.unchecked()); err != nil {
+		if err := confirmReplacement(ctx, o, p, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+unchecked(p)); err != nil {
 			return nil, err
 		}
 	}
@@ -82,10 +83,10 @@ func (c *Client) Resize(ctx context.Context, g DeclaredGuest, size Size, o *Data
 	if err != nil {
 		return nil, err
 	}
-	return result, c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) {
+	return result, awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) {
 		if p.Spec != nil && !isSize(p.Spec.Resources) {
-			return Progress{}, errReverted
+			return client.Progress{}, errReverted
 		}
-		return replacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return isSize(cc.Spec.Resources) })
+		return client.ReplacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return isSize(cc.Spec.Resources) })
 	})
 }

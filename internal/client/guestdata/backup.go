@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -29,21 +30,21 @@ type BackupList struct {
 }
 
 // Backups lists the backups of a contract. The receiver must be the client that serves ComputeContracts.
-func (c *Client) Backups(ctx context.Context, g DeclaredGuest) (*BackupList, error) {
+func Backups(ctx context.Context, c *client.Client, g client.DeclaredGuest) (*BackupList, error) {
 	p, err := c.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
-	list := &BackupList{Repository: g.Repository(), Items: append([]v1alpha1.Backup{}, p.backups()...)}
+	list := &BackupList{Repository: g.Repository(), Items: append([]v1alpha1.Backup{}, p.Backups()...)}
 	if len(list.Items) == 0 {
-		if err := g.requireData(); err != nil {
+		if err := g.RequireData(); err != nil {
 			return nil, err
 		}
 	}
 	list.Problem = g.Remembered().FinalBackupFailure
 	if !p.Running() {
 		list.Problem = cmp.Or(list.Problem, "the contract has no guest, so the list shows only the backups that the deployment's status remembers")
-	} else if c := dataProblem(p.Current.Status.Conditions); c != nil {
+	} else if c := client.DataProblem(p.Current.Status.Conditions); c != nil {
 		list.Problem = c.Message
 	}
 	return list, nil
@@ -59,43 +60,43 @@ type BackupAccess struct {
 
 // Backup asks for a manual backup. If claim is true, the guest first becomes the owner of the
 // contract's repository. Backup returns nil if it does not wait.
-func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *DataOptions) (*v1alpha1.Backup, error) {
+func Backup(ctx context.Context, c *client.Client, g client.DeclaredGuest, claim bool, o *client.DataOptions) (*v1alpha1.Backup, error) {
 	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.CheckBackup(); err != nil {
+	if err := CheckBackup(p); err != nil {
 		return nil, err
 	}
 	key, token, uid := v1alpha1.AnnotationBackup, rand.Text(), p.Current.UID
 	if claim {
 		key = v1alpha1.AnnotationClaimBackups
-		if err := o.confirm(ctx, "This makes the present data of %s its newest backup, which the next guest receives. "+
+		if err := o.ConfirmChange(ctx, "This makes the present data of %s its newest backup, which the next guest receives. "+
 			"No other guest can then add backups.", g); err != nil {
 			return nil, err
 		}
 	}
-	if err := o.allowDrop(ctx, p, token); err != nil {
+	if err := allowDrop(ctx, o, p, token); err != nil {
 		return nil, err
 	}
 	if err := o.Instruct(ctx, p.Current, key, token); err != nil || !o.Wait || o.IsDryRun() {
 		return nil, err
 	}
-	p, err = c.follow(ctx, g, o, func(p *GuestPair) (Progress, error) {
+	p, err = c.FollowGuest(ctx, g, o, func(p *client.GuestPair) (client.Progress, error) {
 		if p.Current == nil || p.Current.UID != uid {
-			return Progress{}, errors.New("the guest has ended")
+			return client.Progress{}, errors.New("the guest has ended")
 		}
 		// A later request replaces this one, and its backup is at least as recent.
 		if r := compute.Data(p.Current).LastRequest; r != nil && (r.Token == token || r.Token == p.Current.Annotations[key]) {
 			if r.Error != "" {
-				return Progress{}, errors.New(printable.Line(r.Error))
+				return client.Progress{}, errors.New(printable.Line(r.Error))
 			}
-			return Progress{ready: true}, nil
+			return client.Progress{Ready: true}, nil
 		}
-		if transfer, ok := TransferOf(p.Current); ok {
+		if transfer, ok := client.TransferOf(p.Current); ok {
 			return transfer, nil
 		}
-		return Progress{Step: "Waiting for the backup to start"}, p.CheckBackup()
+		return client.Progress{Step: "Waiting for the backup to start"}, CheckBackup(p)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the backup of %s is not complete: %w", g, err)
@@ -115,7 +116,7 @@ func (c *Client) Backup(ctx context.Context, g DeclaredGuest, claim bool, o *Dat
 }
 
 // allowDrop lets the request with the given token delete damaged backups, if the options say so.
-func (o *DataOptions) allowDrop(ctx context.Context, p *GuestPair, token string) error {
+func allowDrop(ctx context.Context, o *client.DataOptions, p *client.GuestPair, token string) error {
 	if !o.DropDamaged {
 		return nil
 	}
@@ -124,7 +125,7 @@ func (o *DataOptions) allowDrop(ctx context.Context, p *GuestPair, token string)
 		return fmt.Errorf("%s does not report damaged backups, so nothing was deleted: repeat the command without --drop-damaged", p)
 	}
 	o.Warn(printable.Line(damage.Message))
-	if err := o.confirm(ctx, "After a new backup, this permanently deletes each backup of %s that lacks data, including its intact files. "+
+	if err := o.ConfirmChange(ctx, "After a new backup, this permanently deletes each backup of %s that lacks data, including its intact files. "+
 		"Do not continue while you are copying or restoring the storage, because a file that has not arrived yet counts as lost.", p); err != nil {
 		return err
 	}
@@ -132,13 +133,13 @@ func (o *DataOptions) allowDrop(ctx context.Context, p *GuestPair, token string)
 }
 
 // CheckBackup returns an error if the contract's guest cannot take a manual backup now.
-func (p *GuestPair) CheckBackup() error {
-	if err := p.requireData(); err != nil {
+func CheckBackup(p *client.GuestPair) error {
+	if err := p.RequireData(); err != nil {
 		return err
 	}
 	switch {
 	case !p.Running():
-		if err := p.endedError(); err != nil {
+		if err := p.EndedError(); err != nil {
 			return err
 		}
 		if _, err := p.ComputeContractName(); err != nil {
@@ -150,5 +151,5 @@ func (p *GuestPair) CheckBackup() error {
 	case p.Current.Spec.Data == nil && meta.IsStatusConditionFalse(p.Deployment.Status.Conditions, v1alpha1.ConditionSecretsAgreed):
 		return errors.New(p.Deployment.ConditionMessage(v1alpha1.ConditionSecretsAgreed))
 	}
-	return p.unavailable(p.Current)
+	return p.Unavailable(p.Current)
 }

@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"fmt"
@@ -6,12 +6,13 @@ import (
 	"strconv"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // changedPorts says which declared ports have another address after a move, or returns "". Either guest can be nil.
-func changedPorts(g DeclaredGuest, old, next *v1alpha1.ComputeContract) string {
+func changedPorts(g client.DeclaredGuest, old, next *v1alpha1.ComputeContract) string {
 	if old == nil || next == nil {
 		return ""
 	}

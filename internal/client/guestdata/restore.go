@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -24,7 +25,7 @@ type BackupRef struct {
 	v1alpha1.BackupSource
 	// Source is the contract that has the backup. For a deleted Infra, its Deployment is the manifest
 	// that was stored with the backups, or nil.
-	Source DeclaredGuest
+	Source client.DeclaredGuest
 	// Backup is the backup's entry in the list. Its ID is empty if no list has the backup.
 	Backup v1alpha1.Backup
 }
@@ -42,7 +43,7 @@ func (r *BackupRef) Value() string {
 func ParseBackupRef(text string) (*BackupRef, error) {
 	value := strings.ToLower(text)
 	if name, id, ok := strings.Cut(value, "@"); ok && !strings.Contains(name, "/") {
-		value = name + "/" + GuestContract + "@" + id
+		value = name + "/" + client.GuestContract + "@" + id
 	}
 	source, err := v1alpha1.ParseFrom(value)
 	if err != nil || value == "" {
@@ -56,7 +57,7 @@ func IsLatest(text string) bool { return text == latest || strings.HasSuffix(tex
 
 // FindBackup is like ParseBackupRef, but also accepts the ID "latest", and checks the ID against the
 // backups of the source. An ID without a source belongs to the contract "own", whose Deployment may be nil.
-func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string, o *DataOptions) (*BackupRef, error) {
+func FindBackup(ctx context.Context, c *client.Client, own client.DeclaredGuest, text string, o *client.DataOptions) (*BackupRef, error) {
 	parsed := text
 	if IsLatest(text) {
 		parsed = strings.TrimSuffix(text, latest) + strings.Repeat("0", view.ShortIDLength)
@@ -66,11 +67,11 @@ func (c *Client) FindBackup(ctx context.Context, own DeclaredGuest, text string,
 		return r, err
 	}
 	if r.Source = own; r.Repository != "" {
-		if r.Source, err = c.backupSource(ctx, r, strings.Contains(text, "/")); err != nil {
+		if r.Source, err = backupSource(ctx, c, r, strings.Contains(text, "/")); err != nil {
 			return nil, err
 		}
 	}
-	listed, complete, unread := o.Contracts.sourceBackups(ctx, r, strings.Contains(text, "/"))
+	listed, complete, unread := sourceBackups(ctx, o.Contracts, r, strings.Contains(text, "/"))
 	matches := slices.DeleteFunc(slices.Clone(listed), func(b v1alpha1.Backup) bool { return !strings.HasPrefix(b.ID, r.ID) })
 	switch {
 	case IsLatest(text) && unread != nil:
@@ -103,7 +104,7 @@ func (r *BackupRef) sourceName() string {
 
 // sourceBackups returns the backups of a reference's source, and reports whether those are all. It reads
 // the storage unless a running guest lists them. For a deleted Infra, it also completes the reference.
-func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, hasContract bool) (listed []v1alpha1.Backup, complete bool, err error) {
+func sourceBackups(ctx context.Context, c *client.Client, r *BackupRef, hasContract bool) (listed []v1alpha1.Backup, complete bool, err error) {
 	var repo BackupRepository
 	switch name, contract, _ := strings.Cut(r.Repository, "/"); {
 	case r.Source.Deployment != nil:
@@ -111,29 +112,29 @@ func (c *Client) sourceBackups(ctx context.Context, r *BackupRef, hasContract bo
 		if err != nil {
 			return nil, false, err
 		}
-		if listed = p.backups(); p.Running() && len(listed) > 0 && len(listed) < v1alpha1.MaxListedBackups {
+		if listed = p.Backups(); p.Running() && len(listed) > 0 && len(listed) < v1alpha1.MaxListedBackups {
 			return listed, true, nil
 		}
-		repo = r.Source.BackupRepository()
+		repo = RepositoryOf(r.Source)
 	case name == "":
 		return nil, false, nil
 	default:
 		if !hasContract {
 			contract = ""
 		}
-		if repo, err = c.FindRepository(ctx, recovery.BackupQuery{Name: name, Contract: contract}); err != nil {
+		if repo, err = FindRepository(ctx, c, recovery.BackupQuery{Name: name, Contract: contract}); err != nil {
 			return nil, false, err
 		}
 		r.Repository = repo.String()
 	}
 	answer, err := c.Recovery().QueryBackups(ctx, repo.BackupQuery)
 	switch {
-	case IsRefused(err) && len(listed) > 0: // An older server or role has only the status.
+	case client.IsRefused(err) && len(listed) > 0: // An older server or role has only the status.
 		return listed, false, nil
 	case err != nil:
 		return listed, false, err
 	case r.Source.Deployment == nil && answer.Manifest != nil:
-		r.Source = DeclaredGuest{view.AsDeployment(answer.Manifest), repo.Contract}
+		r.Source = client.DeclaredGuest{Deployment: view.AsDeployment(answer.Manifest), Contract: repo.Contract}
 	}
 	return answer.Backups, len(answer.Backups) < recovery.MaxAnsweredBackups, nil
 }
@@ -152,37 +153,37 @@ func (r *BackupRef) unknownLatest(text string) error {
 
 // backupSource returns the contract whose repository a reference names. If the user has omitted the
 // contract, backupSource corrects the reference to the only contract of the Infra.
-func (c *Client) backupSource(ctx context.Context, r *BackupRef, hasContract bool) (DeclaredGuest, error) {
+func backupSource(ctx context.Context, c *client.Client, r *BackupRef, hasContract bool) (client.DeclaredGuest, error) {
 	name, contract, _ := strings.Cut(r.Repository, "/")
-	d, err := c.Deployment(ctx, Target{Kind: Infras, Name: name})
-	if IsAbsent(err) { // The backups of a deleted Infra still exist.
-		return DeclaredGuest{}, nil
+	d, err := c.Deployment(ctx, client.Target{Kind: client.Infras, Name: name})
+	if client.IsAbsent(err) { // The backups of a deleted Infra still exist.
+		return client.DeclaredGuest{}, nil
 	}
 	if err == nil && !hasContract {
 		contract, err = d.OnlyContract()
 		r.Repository = name + "/" + contract
 	}
-	return DeclaredGuest{d, contract}, err
+	return client.DeclaredGuest{Deployment: d, Contract: contract}, err
 }
 
 // Restore replaces a contract's guest with a guest that has the data of a backup. See FindBackup
 // for the forms of "from".
-func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *DataOptions) (*DataResult, error) {
+func Restore(ctx context.Context, c *client.Client, g client.DeclaredGuest, from string, o *client.DataOptions) (*client.DataResult, error) {
 	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(p.requireData(), p.requireReplace()); err != nil {
+	if err := cmp.Or(p.RequireData(), requireReplace(p)); err != nil {
 		return nil, err
 	}
-	r, err := c.FindBackup(ctx, g, from, o)
+	r, err := FindBackup(ctx, c, g, from, o)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkStopFirst(o); err != nil {
+	if err := checkStopFirst(p, o); err != nil {
 		return nil, err
 	}
-	edited, started := p.Spec.DeepCopy(), p.restores(r)
+	edited, started := p.Spec.DeepCopy(), restores(p, r)
 	if !started {
 		edited.Data.From, edited.Data.RestoreToken = r.Value(), rand.Text()
 	}
@@ -190,10 +191,10 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
-		if err := c.checkOwnDisk(ctx, edited, r.Backup.Size, o); err != nil {
+		if err := checkOwnDisk(ctx, c, edited, r.Backup.Size, o); err != nil {
 			return nil, err
 		}
-		if err := p.confirmRestore(ctx, r, o); err != nil {
+		if err := confirmRestore(ctx, p, r, o); err != nil {
 			return nil, err
 		}
 	}
@@ -205,10 +206,10 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 	if hasApplied(p.Current, stored) {
 		return nil, fmt.Errorf("%s has already restored %s, and the server is too old to repeat that: upgrade it, or specify more digits of the ID", p, r.Value())
 	}
-	err = c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) { return restoreOf(p, stored) })
+	err = awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) { return restoreOf(p, stored) })
 	if errors.Is(err, errNoSuchBackup) && result.Changed { // The value would block the contract's next guest.
-		quiet := &DataOptions{FieldManager: o.FieldManager}
-		if _, failed := c.EditContract(ctx, DeclaredGuest{result.Deployment, g.Contract}, p.Spec, quiet); failed != nil {
+		quiet := &client.DataOptions{FieldManager: o.FieldManager}
+		if _, failed := c.EditContract(ctx, client.DeclaredGuest{Deployment: result.Deployment, Contract: g.Contract}, p.Spec, quiet); failed != nil {
 			return nil, fmt.Errorf("%w; remove data.from from the contract, because it could not be reverted: %w", err, failed)
 		}
 		return nil, fmt.Errorf("%w; the contract was reverted", err)
@@ -216,11 +217,11 @@ func (c *Client) Restore(ctx context.Context, g DeclaredGuest, from string, o *D
 	return result, err
 }
 
-func (p *GuestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOptions) error {
+func confirmRestore(ctx context.Context, p *client.GuestPair, r *BackupRef, o *client.DataOptions) error {
 	if p.Spec.PowerState == v1alpha1.PowerStopped {
 		return fmt.Errorf("nothing was changed, because the new guest would be stopped too: run `kubectl infra start %s` first", p.Args())
 	}
-	if c := dataProblem(p.Current.Status.Conditions); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
+	if c := client.DataProblem(p.Current.Status.Conditions); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
 		return fmt.Errorf("the storage has no backups of %s, so nothing was changed: correct the location, "+
 			"or start over with the guest's present data by running kubectl infra backup %s --claim", p, p.Args())
 	}
@@ -228,12 +229,12 @@ func (p *GuestPair) confirmRestore(ctx context.Context, r *BackupRef, o *DataOpt
 	if r.None {
 		data = "starts empty"
 	}
-	return o.confirmReplacement(ctx, p, "This replaces the guest of %s with a guest that %s. The old guest first attempts a final backup of %s. "+
-		"Its other files are not kept.%s", p, data, p.paths(), p.unchecked())
+	return confirmReplacement(ctx, o, p, "This replaces the guest of %s with a guest that %s. The old guest first attempts a final backup of %s. "+
+		"Its other files are not kept.%s", p, data, paths(p), unchecked(p))
 }
 
 // restores reports whether an earlier command has started the restore of a backup, which is not complete.
-func (p *GuestPair) restores(r *BackupRef) bool {
+func restores(p *client.GuestPair, r *BackupRef) bool {
 	data := p.Spec.Data
 	source, _ := v1alpha1.ParseFrom(data.From) // The server has validated the value.
 	sameBackup := source.ID != "" && source.Repository == r.Repository && strings.HasPrefix(r.Backup.ID, source.ID)
@@ -253,10 +254,10 @@ func hasApplied(cc *v1alpha1.ComputeContract, data *v1alpha1.ContractData) bool 
 }
 
 // restoreOf describes a restore, for which the contract has received the given data.
-func restoreOf(p *GuestPair, data *v1alpha1.ContractData) (Progress, error) {
+func restoreOf(p *client.GuestPair, data *v1alpha1.ContractData) (client.Progress, error) {
 	value := data.From
 	if p.Spec != nil && p.Spec.Data.RestoreKey() != data.RestoreKey() {
-		return Progress{}, errReverted
+		return client.Progress{}, errReverted
 	}
 	for _, cc := range []*v1alpha1.ComputeContract{p.Next, p.Current} {
 		if cc == nil || cc.Spec.Data == nil || cc.Spec.Data.From != value {
@@ -265,13 +266,13 @@ func restoreOf(p *GuestPair, data *v1alpha1.ContractData) (Progress, error) {
 		for _, c := range cc.Status.Conditions {
 			missing := cmp.Or(compute.Data(cc).MissingFrom, legacyMissingFrom(cc, &c))
 			if c.Reason == v1alpha1.ReasonBackupNotFound && c.ObservedGeneration == cc.Generation && missing == value {
-				return Progress{}, fmt.Errorf("%w: %s", errNoSuchBackup, printable.Line(c.Message))
+				return client.Progress{}, fmt.Errorf("%w: %s", errNoSuchBackup, printable.Line(c.Message))
 			}
 		}
 	}
-	progress, err := replacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return hasApplied(cc, data) })
-	if progress.ready {
-		return startOf(p.Current)
+	progress, err := client.ReplacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return hasApplied(cc, data) })
+	if progress.Ready {
+		return client.StartOf(p.Current)
 	}
 	if err != nil || p.Next != nil || !p.Running() || progress.Obstacle != "" || compute.Data(p.Current).Progress != nil || compute.Data(p.Current).PendingFrom == value {
 		return progress, err
@@ -279,10 +280,10 @@ func restoreOf(p *GuestPair, data *v1alpha1.ContractData) (Progress, error) {
 	// The controller has not found the backup yet.
 	conditions := p.Current.Status.Conditions
 	if c := compute.DataFailure(conditions, v1alpha1.ConditionRestored); c != nil {
-		return blocked(c.Message), nil
+		return client.Blocked(c.Message), nil
 	}
-	if c := dataProblem(conditions); c != nil && (c.Reason == v1alpha1.ReasonStorageUnavailable || c.Reason == v1alpha1.ReasonWrongPassword) {
-		return blocked(c.Message), nil
+	if c := client.DataProblem(conditions); c != nil && (c.Reason == v1alpha1.ReasonStorageUnavailable || c.Reason == v1alpha1.ReasonWrongPassword) {
+		return client.Blocked(c.Message), nil
 	}
 	return progress, nil
 }

@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -27,11 +28,11 @@ var systemMounts = []string{
 
 // WarnOfUnsavedMounts names the mounts of a Compose project whose files end with the guests of the given contracts.
 // It never fails, because a broken guest must remain replaceable. The receiver must serve the ComputeContracts.
-func (c *Client) WarnOfUnsavedMounts(ctx context.Context, d *Deployment, contracts []string, warn func(string)) {
-	if !d.IsProject() || !d.HasData(GuestContract) || !slices.Contains(contracts, GuestContract) {
+func WarnOfUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string, warn func(string)) {
+	if !d.IsProject() || !d.HasData(client.GuestContract) || !slices.Contains(contracts, client.GuestContract) {
 		return
 	}
-	paths, err := c.unsavedMounts(ctx, DeclaredGuest{d, GuestContract})
+	paths, err := unsavedMounts(ctx, c, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract})
 	if err != nil {
 		warn(fmt.Sprintf("the guest of %s has not listed its mounts; if a service mounts an absolute path read-only, the files there end with the guest", d.Name))
 		return
@@ -42,7 +43,7 @@ func (c *Client) WarnOfUnsavedMounts(ctx context.Context, d *Deployment, contrac
 	}
 }
 
-func (c *Client) unsavedMounts(ctx context.Context, g DeclaredGuest) ([]string, error) {
+func unsavedMounts(ctx context.Context, c *client.Client, g client.DeclaredGuest) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, unsavedMountsTimeout)
 	defer cancel()
 	p, err := c.DeclaredPair(ctx, g)
@@ -50,9 +51,9 @@ func (c *Client) unsavedMounts(ctx context.Context, g DeclaredGuest) ([]string, 
 		return nil, err
 	}
 	if compute.Unreachable(p.Current) {
-		return nil, ErrGuestUnreachable
+		return nil, client.ErrGuestUnreachable
 	}
-	conn, err := c.Dial(ctx, DirectGuest{ComputeContract: p.Current})
+	conn, err := c.Dial(ctx, client.DirectGuest{ComputeContract: p.Current})
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +77,7 @@ func nameUserMounts(paths []string) string {
 }
 
 // confirmReplacement is like confirm, for a change that replaces a running guest. Its warning also appears if nobody is asked.
-func (o *DataOptions) confirmReplacement(ctx context.Context, p *GuestPair, format string, args ...any) error {
-	o.Contracts.WarnOfUnsavedMounts(ctx, p.Deployment, []string{p.Contract}, o.Warn)
-	return o.confirm(ctx, format, args...)
+func confirmReplacement(ctx context.Context, o *client.DataOptions, p *client.GuestPair, format string, args ...any) error {
+	WarnOfUnsavedMounts(ctx, o.Contracts, p.Deployment, []string{p.Contract}, o.Warn)
+	return o.ConfirmChange(ctx, format, args...)
 }

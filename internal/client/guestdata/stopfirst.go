@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -24,7 +25,7 @@ const stopFirstRisks = "the old guest ends after its final backup has been read 
 // A steering passes the options StopFirst and Force to a move. Each instruction names one replacement,
 // so it cannot affect a later move.
 type steering struct {
-	*DataOptions
+	*client.DataOptions
 	// instructed is the replacement that has received the instructions.
 	instructed types.UID
 	// fullSince is when the replacement was first seen without a bid.
@@ -32,7 +33,7 @@ type steering struct {
 }
 
 // steer returns the given progress, unless the lack of a slot describes the move better.
-func (s *steering) steer(ctx context.Context, p *GuestPair, progress Progress) (Progress, error) {
+func (s *steering) steer(ctx context.Context, p *client.GuestPair, progress client.Progress) (client.Progress, error) {
 	if p.Next == nil || !p.Running() || !compute.DeclaresData(p.Current) {
 		return progress, nil
 	}
@@ -42,9 +43,9 @@ func (s *steering) steer(ctx context.Context, p *GuestPair, progress Progress) (
 	case helps && !requested:
 		progress = s.offer(p)
 	case helps && p.Deployment.MoveProblem(p.Contract) == "":
-		progress = p.progressOfOldGuest(Progress{Step: "Backing up the old guest"})
+		progress = p.ProgressOfOldGuest(client.Progress{Step: "Backing up the old guest"})
 	case requested && !helps && compute.Reason(p.Next, v1alpha1.ConditionBidderFound) == v1alpha1.ReasonNoBid:
-		return blocked("the old guest is kept, because its end would not make room for the new one: " + biddingOf(p.Next).Obstacle), nil
+		return client.Blocked("the old guest is kept, because its end would not make room for the new one: " + client.BiddingOf(p.Next).Obstacle), nil
 	}
 	if s.instructed == p.Next.UID || compute.Departing(p.Next) {
 		return progress, nil
@@ -62,26 +63,26 @@ func (s *steering) steer(ctx context.Context, p *GuestPair, progress Progress) (
 }
 
 // offer describes a move whose host seems to be full. After a while, it asks whether to end the old guest first.
-func (s *steering) offer(p *GuestPair) Progress {
+func (s *steering) offer(p *client.GuestPair) client.Progress {
 	obstacle := fmt.Sprintf("no host has room for a second guest; if the host is full or the old guest holds a port, run `kubectl infra move %s --stop-first`", p.Args())
 	s.fullSince = cmp.Or(s.fullSince, time.Now())
 	if time.Since(s.fullSince) < hostFullAfter {
-		return Progress{Obstacle: obstacle}
+		return client.Progress{Obstacle: obstacle}
 	}
 	ask := s.Ask
 	if s.Ask = nil; ask == nil || !ask("The host seems to have no room for a second guest. If you continue, "+stopFirstRisks+".") {
-		return blocked(obstacle)
+		return client.Blocked(obstacle)
 	}
 	s.StopFirst, s.instructed = true, ""
-	return Progress{Step: "Backing up the old guest"}
+	return client.Progress{Step: "Backing up the old guest"}
 }
 
 // checkStopFirst refuses the option StopFirst if the guest could not return, and otherwise warns of its risks.
-func (p *GuestPair) checkStopFirst(o *DataOptions) error {
+func checkStopFirst(p *client.GuestPair, o *client.DataOptions) error {
 	if !o.StopFirst || !p.Running() {
 		return nil
 	}
-	if err := p.requireData(); err != nil {
+	if err := p.RequireData(); err != nil {
 		return err
 	}
 	if compute.Notice(p.Current) != nil {
@@ -93,49 +94,49 @@ func (p *GuestPair) checkStopFirst(o *DataOptions) error {
 }
 
 // ContinueMove applies the options StopFirst and Force to the move that an earlier edit has started.
-func (c *Client) ContinueMove(ctx context.Context, g DeclaredGuest, o *DataOptions) (*DataResult, error) {
+func ContinueMove(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions) (*client.DataResult, error) {
 	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
-	if !p.moveIsDue() {
+	if !moveIsDue(p) {
 		return nil, fmt.Errorf("no move of %s is in progress: edit the contract first, or specify --to HOST", g)
 	}
-	if err := p.requireReplace(); err != nil {
+	if err := requireReplace(p); err != nil {
 		return nil, err
 	}
-	if err := p.checkStopFirst(o); err != nil {
+	if err := checkStopFirst(p, o); err != nil {
 		return nil, err
 	}
-	if err := o.confirmReplacement(ctx, p, "This replaces the guest of %s.", g); err != nil {
+	if err := confirmReplacement(ctx, o, p, "This replaces the guest of %s.", g); err != nil {
 		return nil, err
 	}
-	result := &DataResult{Deployment: g.Deployment, Changed: true}
-	return result, c.awaitReplacement(ctx, p, result, o, func(now *GuestPair) (Progress, error) {
-		if now.Running() && now.Current.UID == p.Current.UID && !now.moveIsDue() {
-			return Progress{}, errReverted
+	result := &client.DataResult{Deployment: g.Deployment, Changed: true}
+	return result, awaitReplacement(ctx, c, p, result, o, func(now *client.GuestPair) (client.Progress, error) {
+		if now.Running() && now.Current.UID == p.Current.UID && !moveIsDue(now) {
+			return client.Progress{}, errReverted
 		}
-		return replacementOf(now, func(cc *v1alpha1.ComputeContract) bool { return cc.UID != p.Current.UID })
+		return client.ReplacementOf(now, func(cc *v1alpha1.ComputeContract) bool { return cc.UID != p.Current.UID })
 	})
 }
 
-func (p *GuestPair) moveIsDue() bool {
+func moveIsDue(p *client.GuestPair) bool {
 	if !p.Running() || p.Spec == nil {
 		return false
 	}
-	_, fields := p.reverted()
+	_, fields := reverted(p)
 	return p.Next != nil || len(fields) > 0
 }
 
 // returnToPrevious aborts a move whose old guest has ended first. It requests such a guest again, with
 // the data of its last backup.
-func (c *Client) returnToPrevious(ctx context.Context, p *GuestPair, o *DataOptions) (*DataResult, error) {
+func returnToPrevious(ctx context.Context, c *client.Client, p *client.GuestPair, o *client.DataOptions) (*client.DataResult, error) {
 	previous, edited := p.Remembered().Previous, p.Spec.DeepCopy()
 	fields := slices.Concat(revertHosts(edited, previous), revertGuest(edited, previous))
 	if edited.Data.From != previous.Backup { // Otherwise an earlier command has started this abort.
 		edited.Data.From, edited.Data.RestoreToken = previous.Backup, rand.Text()
 	}
-	if err := o.confirm(ctx, "The old guest of %s has ended. This ends the new guest, whose writes are lost, and requests one like the old guest with backup %s.",
+	if err := o.ConfirmChange(ctx, "The old guest of %s has ended. This ends the new guest, whose writes are lost, and requests one like the old guest with backup %s.",
 		p, view.ShortID(previous.Backup)); err != nil {
 		return nil, err
 	}
@@ -143,7 +144,7 @@ func (c *Client) returnToPrevious(ctx context.Context, p *GuestPair, o *DataOpti
 	if err != nil {
 		return nil, err
 	}
-	o.warnReverted(fields)
+	warnReverted(o, fields)
 	o.StopFirst = true
-	return result, c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) { return restoreOf(p, edited.Data) })
+	return result, awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) { return restoreOf(p, edited.Data) })
 }

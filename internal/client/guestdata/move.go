@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -17,7 +18,7 @@ import (
 )
 
 // requireReplace returns an error unless an edit of the contract replaces its guest.
-func (p *GuestPair) requireReplace() error {
+func requireReplace(p *client.GuestPair) error {
 	if p.Spec.Replace == v1alpha1.ReplaceOnChange {
 		return nil
 	}
@@ -26,21 +27,21 @@ func (p *GuestPair) requireReplace() error {
 }
 
 // checkHandover returns an error if the contract's data cannot be passed to a new guest now.
-func (p *GuestPair) checkHandover() error {
-	if err := p.requireData(); err != nil || !p.Running() {
+func checkHandover(p *client.GuestPair) error {
+	if err := p.RequireData(); err != nil || !p.Running() {
 		return err
 	}
-	if err := p.unavailable(p.Current); err != nil {
+	if err := p.Unavailable(p.Current); err != nil {
 		return fmt.Errorf("nothing was changed, because the old guest must take a final backup: %w", err)
 	}
 	return nil
 }
 
-func (p *GuestPair) paths() string { return printable.Line(strings.Join(p.Spec.Data.Paths, ", ")) }
+func paths(p *client.GuestPair) string { return printable.Line(strings.Join(p.Spec.Data.Paths, ", ")) }
 
 // unchecked returns a sentence to append to a confirmation if no check guards the move of the
 // contract's data, and otherwise "".
-func (p *GuestPair) unchecked() string {
+func unchecked(p *client.GuestPair) string {
 	if p.Spec.Data == nil || slices.ContainsFunc(p.Deployment.Spec.Checks, func(c v1alpha1.Check) bool { return c.Contract == p.Contract }) {
 		return ""
 	}
@@ -49,13 +50,13 @@ func (p *GuestPair) unchecked() string {
 
 // Move replaces a contract's guest with a guest at the host that has the given DID. It makes that
 // host the contract's only bidder.
-func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *DataOptions) (*DataResult, error) {
+func Move(ctx context.Context, c *client.Client, g client.DeclaredGuest, host string, o *client.DataOptions) (*client.DataResult, error) {
 	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
 	there := p.Running() && p.Current.Status.Winner == host
-	switch err := p.requireReplace(); {
+	switch err := requireReplace(p); {
 	case err != nil:
 		return nil, err
 	case slices.Contains(p.Spec.DenyBidderDIDs, host):
@@ -63,9 +64,9 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 	case there && p.Next != nil:
 		return nil, fmt.Errorf("the old guest of %s runs at that host, but a move is in progress: to cancel it, run kubectl infra move %s --abort", g, g.Args())
 	case there && (len(p.Spec.BidderDIDs) == 0 || slices.Contains(p.Spec.BidderDIDs, host)):
-		return &DataResult{Deployment: g.Deployment, Completed: true}, nil
+		return &client.DataResult{Deployment: g.Deployment, Completed: true}, nil
 	}
-	if err := p.checkStopFirst(o); err != nil {
+	if err := checkStopFirst(p, o); err != nil {
 		return nil, err
 	}
 	edited := p.Spec.DeepCopy()
@@ -74,10 +75,10 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
-		if err := c.checkOwnDisk(ctx, edited, p.dataToMove(), o); err != nil {
+		if err := checkOwnDisk(ctx, c, edited, dataToMove(p), o); err != nil {
 			return nil, err
 		}
-		if err := p.confirmMove(ctx, host, o); err != nil {
+		if err := confirmMove(ctx, p, host, o); err != nil {
 			return nil, err
 		}
 	}
@@ -88,21 +89,21 @@ func (c *Client) Move(ctx context.Context, g DeclaredGuest, host string, o *Data
 	if result.Changed {
 		o.Warn("bidderDids now lists only " + host + "; to let other hosts replace a failed guest, add them after the move")
 	}
-	return result, c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) {
+	return result, awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) {
 		if p.Spec != nil && !slices.Contains(p.Spec.BidderDIDs, host) {
-			return Progress{}, errReverted
+			return client.Progress{}, errReverted
 		}
-		return replacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return cc.Status.Winner == host })
+		return client.ReplacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return cc.Status.Winner == host })
 	})
 }
 
-func (p *GuestPair) confirmMove(ctx context.Context, host string, o *DataOptions) error {
+func confirmMove(ctx context.Context, p *client.GuestPair, host string, o *client.DataOptions) error {
 	fate := "The new guest has an empty disk."
 	if p.Spec.Data != nil {
-		if err := p.checkHandover(); err != nil {
+		if err := checkHandover(p); err != nil {
 			return err
 		}
-		fate = "Only the data in " + p.paths() + " is moved, and the user data runs again."
+		fate = "Only the data in " + paths(p) + " is moved, and the user data runs again."
 	}
 	if !p.Running() {
 		return nil
@@ -110,15 +111,15 @@ func (p *GuestPair) confirmMove(ctx context.Context, host string, o *DataOptions
 	if p.Spec.Data == nil {
 		o.Warn(p.String() + " declares no data, so its disk is not moved: the new guest starts with an empty disk")
 	}
-	return o.confirmReplacement(ctx, p, "This replaces the guest of %s with a guest at %s. %s", p, host, fate+p.unchecked())
+	return confirmReplacement(ctx, o, p, "This replaces the guest of %s with a guest at %s. %s", p, host, fate+unchecked(p))
 }
 
 // awaitReplacement is like awaitResult, for an edit that requires a new guest.
-func (c *Client) awaitReplacement(ctx context.Context, p *GuestPair, result *DataResult, o *DataOptions, check func(*GuestPair) (Progress, error)) error {
+func awaitReplacement(ctx context.Context, c *client.Client, p *client.GuestPair, result *client.DataResult, o *client.DataOptions, check func(*client.GuestPair) (client.Progress, error)) error {
 	if !p.WantsGuest() {
 		advice := "kubectl infra request " + p.Args()
-		if EndedError(p.Deployment, p.Contract) != nil {
-			advice = p.replaceAdvice()
+		if client.EndedError(p.Deployment, p.Contract) != nil {
+			advice = p.ReplaceAdvice()
 		}
 		o.Warn(fmt.Sprintf("%s has no guest, so the change applies to its next guest; to get one, run: %s", p, advice))
 		return nil
@@ -134,20 +135,20 @@ func (c *Client) awaitReplacement(ctx context.Context, p *GuestPair, result *Dat
 		following.Wait = o.Wait || o.StopFirst || o.Force
 	}
 	var serving *v1alpha1.ComputeContract
-	err := c.awaitResult(ctx, p.Contract, result, &following, func(p *GuestPair) (Progress, error) {
+	err := awaitResult(ctx, c, p.Contract, result, &following, func(p *client.GuestPair) (client.Progress, error) {
 		serving = p.Current
 		progress, err := check(p)
 		if err == nil {
 			progress, err = s.steer(ctx, p, progress)
 		}
-		progress.ready = progress.ready || !o.Wait && s.instructed != ""
-		return p.withOutage(progress), err
+		progress.Ready = progress.Ready || !o.Wait && s.instructed != ""
+		return withOutage(p, progress), err
 	})
 	result.Completed = result.Completed && o.Wait
 	if changes := changedPorts(p.DeclaredGuest, p.Current, serving); changes != "" {
 		o.Warn(changes)
 	}
-	if err == nil || errors.Is(err, errReverted) || errors.Is(err, errNoSuchBackup) || IsAbsent(err) {
+	if err == nil || errors.Is(err, errReverted) || errors.Is(err, errNoSuchBackup) || client.IsAbsent(err) {
 		return err
 	}
 	return fmt.Errorf("%w\nThe change of the contract is saved, and the controllers keep trying.\n"+
@@ -156,11 +157,11 @@ func (c *Client) awaitReplacement(ctx context.Context, p *GuestPair, result *Dat
 
 // awaitResult waits until an edit has taken effect, if the options ask for that. It records the
 // outcome in the result.
-func (c *Client) awaitResult(ctx context.Context, contract string, result *DataResult, o *DataOptions, check func(*GuestPair) (Progress, error)) error {
+func awaitResult(ctx context.Context, c *client.Client, contract string, result *client.DataResult, o *client.DataOptions, check func(*client.GuestPair) (client.Progress, error)) error {
 	if !o.Wait || o.IsDryRun() {
 		return nil
 	}
-	last, err := c.follow(ctx, DeclaredGuest{result.Deployment, contract}, o, check)
+	last, err := c.FollowGuest(ctx, client.DeclaredGuest{Deployment: result.Deployment, Contract: contract}, o, check)
 	if err == nil {
 		result.Deployment, result.Completed = last.Deployment, true
 	}
@@ -169,18 +170,18 @@ func (c *Client) awaitResult(ctx context.Context, contract string, result *DataR
 
 // AbortMove cancels the replacement of a contract's guest, and lets the old guest continue. It
 // reverts the fields that caused the replacement to the values with which the old guest was requested.
-func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions) (*DataResult, error) {
+func AbortMove(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions) (*client.DataResult, error) {
 	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
 	}
 	if p.Remembered().Previous != nil && p.Spec.Data != nil {
-		return c.returnToPrevious(ctx, p, o)
+		return returnToPrevious(ctx, c, p, o)
 	}
 	if !p.Running() {
 		return nil, fmt.Errorf("%s has no old guest that could continue, so nothing was changed: see kubectl infra tree %s", g, g.Deployment.Arg())
 	}
-	edited, fields := p.reverted()
+	edited, fields := reverted(p)
 	// The entry outlives a ComputeContract that was deleted by hand.
 	next := find.First(g.Deployment.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == g.Contract && !r.Superseded })
 	if next.UID == "" && len(fields) == 0 {
@@ -193,12 +194,12 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	if len(fields) > 0 {
 		reverts = " It reverts " + strings.Join(fields, ", ") + " in the contract."
 	}
-	if err := o.confirm(ctx, "This ends the new guest of %s, whose writes are lost.%s", g, reverts); err != nil {
+	if err := o.ConfirmChange(ctx, "This ends the new guest of %s, whose writes are lost.%s", g, reverts); err != nil {
 		return nil, err
 	}
 	// The annotation comes first. The new guest can become Active at any moment, and an edit does not stop it then.
 	if next.UID != "" && p.Current.Spec.Data != nil {
-		if err := o.instructAbort(ctx, p.Current, next); err != nil {
+		if err := instructAbort(ctx, o, p.Current, next); err != nil {
 			return nil, err
 		}
 	}
@@ -206,12 +207,12 @@ func (c *Client) AbortMove(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	if err != nil {
 		return nil, fmt.Errorf("the contract was not reverted, so run the command again: %w", err)
 	}
-	o.warnReverted(fields)
+	warnReverted(o, fields)
 	result.Changed = true
-	return result, c.awaitResult(ctx, g.Contract, result, o, func(now *GuestPair) (Progress, error) { return abortOf(now, p) })
+	return result, awaitResult(ctx, c, g.Contract, result, o, func(now *client.GuestPair) (client.Progress, error) { return abortOf(now, p) })
 }
 
-func (o *DataOptions) instructAbort(ctx context.Context, old *v1alpha1.ComputeContract, next v1alpha1.ContractRequest) error {
+func instructAbort(ctx context.Context, o *client.DataOptions, old *v1alpha1.ComputeContract, next v1alpha1.ContractRequest) error {
 	if compute.MoveForced(old, next.UID) && !o.Force { // A forced rollback does not force its abort.
 		if err := o.Instruct(ctx, old, v1alpha1.AnnotationForceMove, ""); err != nil {
 			return err
@@ -223,38 +224,38 @@ func (o *DataOptions) instructAbort(ctx context.Context, old *v1alpha1.ComputeCo
 	return o.Instruct(ctx, old, v1alpha1.AnnotationForceMove, string(next.UID))
 }
 
-func (o *DataOptions) warnReverted(fields []string) {
+func warnReverted(o *client.DataOptions, fields []string) {
 	if len(fields) > 0 {
 		o.Warn("reverted " + strings.Join(fields, ", ") + " to the values of the old guest; if you have a manifest, revert it too")
 	}
 }
 
 // abortOf describes an aborted move. The second argument is the state before the abort.
-func abortOf(p, before *GuestPair) (Progress, error) {
+func abortOf(p, before *client.GuestPair) (client.Progress, error) {
 	old := p.Current
 	switch d := p.Deployment; {
 	case !p.Running() || old.UID != before.Current.UID:
-		return Progress{}, fmt.Errorf("the old guest ended before the move was aborted: see kubectl infra tree %s", d.Arg())
+		return client.Progress{}, fmt.Errorf("the old guest ended before the move was aborted: see kubectl infra tree %s", d.Arg())
 	case d.Status.ObservedGeneration < d.Meta.Generation:
-		return Progress{Step: "Waiting for the controller"}, nil
+		return client.Progress{Step: "Waiting for the controller"}, nil
 	case old.Spec.DataRole == v1alpha1.DataFenced && p.Deployment.MoveProblem(p.Contract) != "":
-		return blocked(p.Deployment.MoveProblem(p.Contract)), nil
+		return client.Blocked(p.Deployment.MoveProblem(p.Contract)), nil
 	case p.Next != nil && compute.Data(p.Next).Finished && !compute.Silent(p.Next):
-		return Progress{Obstacle: "the new guest may still serve until its host confirms its end; --force continues without that"}, nil
+		return client.Progress{Obstacle: "the new guest may still serve until its host confirms its end; --force continues without that"}, nil
 	case p.Next != nil || old.Spec.DataRole == v1alpha1.DataFenced:
-		return p.withOutage(Progress{Step: "Stopping the new guest"}), nil
+		return withOutage(p, client.Progress{Step: "Stopping the new guest"}), nil
 	case compute.Data(old).FinalBackup == "" && !compute.MayBeFenced(old):
-		return Progress{ready: true}, nil
+		return client.Progress{Ready: true}, nil
 	}
-	if c := dataProblem(old.Status.Conditions); c != nil && compute.Data(old).Progress == nil {
-		return blocked(c.Message), nil
+	if c := client.DataProblem(old.Status.Conditions); c != nil && compute.Data(old).Progress == nil {
+		return client.Blocked(c.Message), nil
 	}
-	return Progress{Step: "Continuing the old guest"}, nil
+	return client.Progress{Step: "Continuing the old guest"}, nil
 }
 
 // reverted returns the contract without the edits that require a new guest, and the names of the
 // fields that differ.
-func (p *GuestPair) reverted() (c *v1alpha1.Contract, fields []string) {
+func reverted(p *client.GuestPair) (c *v1alpha1.Contract, fields []string) {
 	c, old := p.Spec.DeepCopy(), compute.AsPrevious(p.Current, p.Spec)
 	fields = revertHosts(c, old)
 	if c.Data.RestoreKey() != "" && !hasApplied(p.Current, c.Data) {
@@ -308,12 +309,12 @@ func revert[T any](changed *[]string, name string, field *T, value T) {
 }
 
 // withOutage replaces the progress of a replacement if that waits for the PDS.
-func (p *GuestPair) withOutage(progress Progress) Progress {
-	if progress.ready || progress.blocked || progress.Bytes > 0 || p.MoveUnderWay() {
+func withOutage(p *client.GuestPair, progress client.Progress) client.Progress {
+	if progress.Ready || progress.Blocked || progress.Bytes > 0 || p.MoveUnderWay() {
 		return progress
 	}
-	if obstacle := RecordsObstacle(cmp.Or(p.Next, p.Current)); obstacle != "" {
-		return Progress{Obstacle: obstacle}
+	if obstacle := client.RecordsObstacle(cmp.Or(p.Next, p.Current)); obstacle != "" {
+		return client.Progress{Obstacle: obstacle}
 	}
 	return progress
 }

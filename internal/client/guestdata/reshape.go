@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"cmp"
@@ -7,12 +7,13 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Reshape saves an edit of a contract's size, host or ports, and waits for the new guest if it requires one.
-func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions) (*DataResult, error) {
+func Reshape(ctx context.Context, c *client.Client, g client.DeclaredGuest, edited *v1alpha1.Contract, o *client.DataOptions) (*client.DataResult, error) {
 	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
 		return nil, err
@@ -24,13 +25,13 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 			(len(edited.BidderDIDs) == 0 || slices.Contains(edited.BidderDIDs, cc.Status.Winner)) && !compute.WrongPlatform(&wanted, cc)
 	}
 	if p.Running() && !fits(p.Current) {
-		if err := cmp.Or(p.requireReplace(), p.checkHandover(), c.checkOwnDisk(ctx, edited, p.dataToMove(), o), p.checkStopFirst(o)); err != nil {
+		if err := cmp.Or(requireReplace(p), checkHandover(p), checkOwnDisk(ctx, c, edited, dataToMove(p), o), checkStopFirst(p, o)); err != nil {
 			return nil, err
 		}
 		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
-		if err := o.confirmReplacement(ctx, p, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {
+		if err := confirmReplacement(ctx, o, p, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -38,16 +39,16 @@ func (c *Client) Reshape(ctx context.Context, g DeclaredGuest, edited *v1alpha1.
 	if err != nil {
 		return nil, err
 	}
-	return result, c.awaitReplacement(ctx, p, result, o, func(p *GuestPair) (Progress, error) {
+	return result, awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) {
 		if o.IgnoreChecks && p.Next == nil && p.Running() && fits(p.Current) {
-			return Progress{ready: true}, nil
+			return client.Progress{Ready: true}, nil
 		}
-		return replacementOf(p, fits)
+		return client.ReplacementOf(p, fits)
 	})
 }
 
 // SetDataPaths changes the directories that a contract backs up.
-func (c *Client) SetDataPaths(ctx context.Context, g DeclaredGuest, paths []string, o *DataOptions) (*Deployment, error) {
+func SetDataPaths(ctx context.Context, c *client.Client, g client.DeclaredGuest, paths []string, o *client.DataOptions) (*client.Deployment, error) {
 	edited := g.Deployment.Declared(g.Contract).DeepCopy()
 	edited.Data.Paths = paths
 	result, err := c.EditContract(ctx, g, edited, o)

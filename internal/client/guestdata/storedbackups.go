@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"cmp"
@@ -11,22 +11,23 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// BackupRepository is the repository of a contract that exists or that was deleted.
+// RepositoryOf is the repository of a contract that exists or that was deleted.
 type BackupRepository struct {
 	recovery.BackupQuery
 	// Guest is the zero value if no Infra declares the contract.
-	Guest DeclaredGuest
+	Guest client.DeclaredGuest
 }
 
 func (r BackupRepository) String() string { return v1alpha1.BackupRepository(r.Name, r.Contract) }
 
-// BackupRepository returns the repository that the contract's entry in spec.backups selects.
-func (g DeclaredGuest) BackupRepository() BackupRepository {
+// RepositoryOf returns the repository that the contract's entry in spec.backups selects.
+func RepositoryOf(g client.DeclaredGuest) BackupRepository {
 	r := BackupRepository{recovery.BackupQuery{Name: g.Deployment.Name, Contract: g.Contract}, g}
 	if entry := g.Deployment.Spec.BackupOf(g.Contract); entry != nil && entry.SecretRef != nil {
 		r.Secret = *entry.SecretRef
@@ -36,15 +37,15 @@ func (g DeclaredGuest) BackupRepository() BackupRepository {
 
 // BackupRepositories lists the repositories in the location of a Secret. For the zero Secret, it lists
 // those in the default location, and those that Infras or their tombstones name.
-func (c *Client) BackupRepositories(ctx context.Context, contracts *Client, secret v1alpha1.SecretReference) ([]BackupRepository, error) {
-	found, err := contracts.storedRepositories(ctx, recovery.BackupQuery{Secret: secret})
+func BackupRepositories(ctx context.Context, c *client.Client, contracts *client.Client, secret v1alpha1.SecretReference) ([]BackupRepository, error) {
+	found, err := storedRepositories(ctx, contracts, recovery.BackupQuery{Secret: secret})
 	if err != nil {
 		return nil, err
 	}
-	err = c.Each(ctx, Infras, metav1.ListOptions{ResourceVersion: "0"}, func(o runtime.Object) {
+	err = c.Each(ctx, client.Infras, metav1.ListOptions{ResourceVersion: "0"}, func(o runtime.Object) {
 		d := view.AsDeployment(o)
 		for _, contract := range d.ContractNames() {
-			r := DeclaredGuest{d, contract}.BackupRepository()
+			r := RepositoryOf(client.DeclaredGuest{Deployment: d, Contract: contract})
 			if secret.Name == "" && d.Spec.BackupOf(contract) != nil {
 				found[r.String()] = r
 			} else if stored, ok := found[r.String()]; ok {
@@ -55,7 +56,7 @@ func (c *Client) BackupRepositories(ctx context.Context, contracts *Client, secr
 	return slices.SortedFunc(maps.Values(found), func(a, b BackupRepository) int { return cmp.Compare(a.String(), b.String()) }), err
 }
 
-func (c *Client) storedRepositories(ctx context.Context, q recovery.BackupQuery) (map[string]BackupRepository, error) {
+func storedRepositories(ctx context.Context, c *client.Client, q recovery.BackupQuery) (map[string]BackupRepository, error) {
 	answer, err := c.Recovery().QueryBackups(ctx, q)
 	found := map[string]BackupRepository{}
 	for _, q := range answer.Repositories {
@@ -67,8 +68,8 @@ func (c *Client) storedRepositories(ctx context.Context, q recovery.BackupQuery)
 
 // FindRepository searches the storage for the repository of a deleted contract. The query may omit the
 // contract if the Infra had only one. The receiver must be the client that serves ComputeContracts.
-func (c *Client) FindRepository(ctx context.Context, q recovery.BackupQuery) (BackupRepository, error) {
-	found, err := c.storedRepositories(ctx, recovery.BackupQuery{Name: q.Name, Secret: q.Secret})
+func FindRepository(ctx context.Context, c *client.Client, q recovery.BackupQuery) (BackupRepository, error) {
+	found, err := storedRepositories(ctx, c, recovery.BackupQuery{Name: q.Name, Secret: q.Secret})
 	maps.DeleteFunc(found, func(_ string, r BackupRepository) bool { return q.Contract != "" && r.Contract != q.Contract })
 	switch names := slices.Sorted(maps.Keys(found)); {
 	case err != nil:
@@ -84,15 +85,15 @@ func (c *Client) FindRepository(ctx context.Context, q recovery.BackupQuery) (Ba
 
 // StoredBackups lists a repository. If the storage cannot be read, it falls back to the status of a
 // declared contract, and says so. The receiver must be the client that serves ComputeContracts.
-func (c *Client) StoredBackups(ctx context.Context, r BackupRepository) (*BackupList, error) {
+func StoredBackups(ctx context.Context, c *client.Client, r BackupRepository) (*BackupList, error) {
 	answer, unread := c.Recovery().QueryBackups(ctx, r.BackupQuery)
 	list := &BackupList{Repository: r.String(), Items: append([]v1alpha1.Backup{}, answer.Backups...)}
-	if r.Guest.Deployment == nil || len(list.Items) > 0 && r.Guest.requireData() != nil {
+	if r.Guest.Deployment == nil || len(list.Items) > 0 && r.Guest.RequireData() != nil {
 		return list, unread
 	}
-	known, err := c.Backups(ctx, r.Guest)
+	known, err := Backups(ctx, c, r.Guest)
 	switch {
-	case err != nil || IsRefused(unread): // A viewer and an older server have only the status.
+	case err != nil || client.IsRefused(unread): // A viewer and an older server have only the status.
 		return known, err
 	case unread != nil && len(known.Items) == 0:
 		return nil, unread
@@ -111,7 +112,7 @@ func (c *Client) StoredBackups(ctx context.Context, r BackupRepository) (*Backup
 
 // RepositoryAccess returns the one default password that opens a repository. The receiver must be the
 // client that serves ComputeContracts.
-func (c *Client) RepositoryAccess(ctx context.Context, r BackupRepository) (*BackupAccess, error) {
+func RepositoryAccess(ctx context.Context, c *client.Client, r BackupRepository) (*BackupAccess, error) {
 	if r.Secret.Name != "" {
 		return nil, fmt.Errorf("the repository %s does not use the default password: read the key password of the Secret %s", r, r.Secret.Name)
 	}

@@ -1,10 +1,11 @@
-package client
+package guestdata
 
 import (
 	"context"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -31,20 +32,20 @@ func RaiseLimit(data *v1alpha1.ContractData, bytes int64) {
 }
 
 // SetBackupLimit changes data.maxSize without a new guest, and waits until the next backup has that limit.
-func (c *Client) SetBackupLimit(ctx context.Context, g DeclaredGuest, limit *resource.Quantity, o *DataOptions) (*DataResult, error) {
+func SetBackupLimit(ctx context.Context, c *client.Client, g client.DeclaredGuest, limit *resource.Quantity, o *client.DataOptions) (*client.DataResult, error) {
 	edited := g.Deployment.Declared(g.Contract).DeepCopy()
 	edited.Data.MaxSize = limit
 	result, err := c.EditContract(ctx, g, edited, o)
 	if err != nil {
 		return nil, err
 	}
-	return result, c.awaitResult(ctx, g.Contract, result, o, func(p *GuestPair) (Progress, error) {
+	return result, awaitResult(ctx, c, g.Contract, result, o, func(p *client.GuestPair) (client.Progress, error) {
 		switch d := p.Deployment; {
 		case !p.Running() || p.Current.Spec.Data.SizeLimit() == edited.Data.SizeLimit():
-			return Progress{ready: true}, nil
+			return client.Progress{Ready: true}, nil
 		case d.Status.ObservedGeneration < d.Meta.Generation:
-			return Progress{Step: "Waiting for the controller"}, nil
+			return client.Progress{Step: "Waiting for the controller"}, nil
 		}
-		return blocked("data.maxSize is saved, but does not apply to the guest yet: see kubectl infra status " + g.Deployment.Name), nil
+		return client.Blocked("data.maxSize is saved, but does not apply to the guest yet: see kubectl infra status " + g.Deployment.Name), nil
 	})
 }

@@ -1,4 +1,4 @@
-package client
+package guestdata
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/problem"
@@ -20,19 +21,19 @@ const ExportKeyAdvice = "only this installation has its recovery key, without wh
 	"Save it in a password manager: kubectl infra recovery-key export"
 
 // KeyNeverExported returns false if the user may not export the key, or if the server is too old to know.
-func (c *Client) KeyNeverExported(ctx context.Context) (bool, error) {
+func KeyNeverExported(ctx context.Context, c *client.Client) (bool, error) {
 	response, err := c.Recovery().Keys(ctx, recovery.KeyRequest{Check: true})
-	if IsOutage(err) {
+	if client.IsOutage(err) {
 		return false, err
 	}
 	return response.NeverExported, nil
 }
 
 // BackupsLackSavedKey reports whether a guest's backups use the default password, and the recovery key has never been exported.
-func (c *Client) BackupsLackSavedKey(ctx context.Context, w *problem.Workspace) bool {
+func BackupsLackSavedKey(ctx context.Context, c *client.Client, w *problem.Workspace) bool {
 	for _, cc := range w.Contracts {
 		if compute.DeclaresData(cc) && cc.Spec.Backup.SecretRef == nil {
-			never, _ := c.FailFast().KeyNeverExported(ctx) // The list of problems shows an outage.
+			never, _ := KeyNeverExported(ctx, c.FailFast()) // The list of problems shows an outage.
 			return never
 		}
 	}
@@ -40,15 +41,15 @@ func (c *Client) BackupsLackSavedKey(ctx context.Context, w *problem.Workspace) 
 }
 
 // RecoveryWarnings says why a guest's backups would not survive the loss of a machine.
-func (c *Client) RecoveryWarnings(ctx context.Context, g DeclaredGuest, contracts *Client) (warnings []string) {
-	if !g.Deployment.HasData(g.Contract) || g.BackupRepository().Secret.Name != "" {
+func RecoveryWarnings(ctx context.Context, c *client.Client, g client.DeclaredGuest, contracts *client.Client) (warnings []string) {
+	if !g.Deployment.HasData(g.Contract) || RepositoryOf(g).Secret.Name != "" {
 		return nil
 	}
-	if p, err := c.CachedPair(ctx, g, contracts); err == nil && p.Current != nil && contracts.sharesDiskWithBackups(ctx, p.Current.Status.Winner) {
+	if p, err := c.CachedPair(ctx, g, contracts); err == nil && p.Current != nil && sharesDiskWithBackups(ctx, contracts, p.Current.Status.Winner) {
 		warnings = append(warnings, "the backups are on the same disk as the guest, so they would be lost together. "+
 			"Store them elsewhere: sudo infra-apiserver standalone setup --backups URL")
 	}
-	if never, err := contracts.KeyNeverExported(ctx); err != nil {
+	if never, err := KeyNeverExported(ctx, contracts); err != nil {
 		warnings = append(warnings, "the server cannot tell whether you have saved the recovery key. If not, run: kubectl infra recovery-key export")
 	} else if never {
 		warnings = append(warnings, ExportKeyAdvice)
@@ -56,8 +57,8 @@ func (c *Client) RecoveryWarnings(ctx context.Context, g DeclaredGuest, contract
 	return warnings
 }
 
-func (c *Client) sharesDiskWithBackups(ctx context.Context, host string) bool {
-	offers, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+func sharesDiskWithBackups(ctx context.Context, c *client.Client, host string) bool {
+	offers, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	return err == nil && slices.ContainsFunc(offers.Items, func(o hostingv1.ComputeOffer) bool {
 		return o.Status.DID == host && o.Annotations[AnnotationBackupsOnSameDisk] == "true"
 	})
