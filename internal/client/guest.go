@@ -24,9 +24,9 @@ type GuestRef interface {
 	ComputeContractName() (string, error)
 	// EndedError returns an error if the contract has ended.
 	EndedError() error
-	// waitAdvice and ReplaceAdvice return instructions for use in error messages. The first
+	// WaitAdvice and ReplaceAdvice return instructions for use in error messages. The first
 	// explains how to wait for the guest, and the second explains how to get another guest.
-	waitAdvice() string
+	WaitAdvice() string
 	ReplaceAdvice() string
 }
 
@@ -85,7 +85,7 @@ func (g DeclaredGuest) ComputeContractName() (string, error) {
 
 func (g DeclaredGuest) EndedError() error { return EndedError(g.Deployment, g.Contract) }
 
-func (g DeclaredGuest) waitAdvice() string {
+func (g DeclaredGuest) WaitAdvice() string {
 	return fmt.Sprintf("kubectl infra wait %s --for=contract/%s=Deployed", g.Deployment.Arg(), g.Contract)
 }
 
@@ -123,7 +123,7 @@ func (g DirectGuest) EndedError() error {
 	return fmt.Errorf("%s is %s; to get another guest: %s", g, state, g.ReplaceAdvice())
 }
 
-func (g DirectGuest) waitAdvice() string {
+func (g DirectGuest) WaitAdvice() string {
 	return fmt.Sprintf("kubectl wait computecontract/%s --for=jsonpath={.status.phase}=Held", g.ComputeContract.Name)
 }
 

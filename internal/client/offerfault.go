@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// offerFault says why one of this installation's offers cannot start a guest, or returns "". A request knows only the
+// OfferFault says why one of this installation's offers cannot start a guest, or returns "". A request knows only the
 // public code of that fault, and the offer has its cause and remedy.
-func (c *Client) offerFault(ctx context.Context, guest *v1alpha1.ComputeContractSpec) string {
+func (c *Client) OfferFault(ctx context.Context, guest *v1alpha1.ComputeContractSpec) string {
 	offers, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
 		return "" // A tenant may not read offers.
@@ -30,7 +30,7 @@ func (c *Client) offerFault(ctx context.Context, guest *v1alpha1.ComputeContract
 	return ""
 }
 
-// offerFaultLine returns the offerFault of the first contract that has found no host, as a line to append to an error.
+// offerFaultLine returns the OfferFault of the first contract that has found no host, as a line to append to an error.
 func (c *Client) offerFaultLine(ctx context.Context, d *Deployment) string {
 	for _, status := range d.Status.Contracts {
 		declared := d.Declared(status.Name)
@@ -38,7 +38,7 @@ func (c *Client) offerFaultLine(ctx context.Context, d *Deployment) string {
 		if declared == nil || !asked || status.Winner != "" {
 			continue
 		}
-		if fault := c.offerFault(ctx, declared.GuestSpec()); fault != "" {
+		if fault := c.OfferFault(ctx, declared.GuestSpec()); fault != "" {
 			return "\n  " + fault
 		}
 		break

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -59,7 +60,7 @@ func TestAMissingGuestIsExplainedByItsOffer(t *testing.T) {
 			c, err := client.New(&rest.Config{Host: server.URL})
 			require.NoError(t, err)
 
-			_, err = c.Dial(t.Context(), client.DirectGuest{ComputeContract: cc})
+			_, err = guestaccess.Dial(t.Context(), c, client.DirectGuest{ComputeContract: cc})
 			require.ErrorContains(t, err, "has no guest yet")
 			require.Equal(t, tc.blamed, strings.Contains(err.Error(), cause), err)
 			require.Equal(t, !tc.blamed, strings.Contains(err.Error(), "kubectl wait"), err)

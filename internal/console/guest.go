@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -209,7 +210,7 @@ func progress(g *guest) string {
 		return "The host is starting the guest"
 	case g.State == client.StateRestoring:
 		return "Restoring the data"
-	case g.State == client.StateRunning && g.cc != nil && g.cc.Spec.UserData != "" && client.LogInGuest(g.cc):
+	case g.State == client.StateRunning && g.cc != nil && g.cc.Spec.UserData != "" && guestaccess.LogInGuest(g.cc):
 		return "Applying the user data"
 	}
 	return ""

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -133,11 +133,11 @@ func (s *Server) live(ctx context.Context, _ *http.Request, page *socket) error 
 func (s *Server) login(ctx context.Context, g *guest, version string) (*guestclient.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	private, public, err := client.GenerateSSHKey()
+	private, public, err := guestaccess.GenerateSSHKey()
 	if err != nil {
 		return nil, err
 	}
-	access, err := s.opts.Contracts.SSHAccess(ctx, g.declared(), public)
+	access, err := guestaccess.RequestSSHAccess(ctx, s.opts.Contracts, g.declared(), public)
 	if err != nil {
 		return nil, err
 	}
@@ -200,17 +200,17 @@ func (s *Server) log(ctx context.Context, r *http.Request, page *socket) error {
 	case err != nil:
 		return err
 	case limited.sent == 0:
-		return ended(client.NoLog(cc))
+		return ended(guestaccess.NoLog(cc))
 	}
 	return ended("The log is complete.")
 }
 
 func (s *Server) copyLog(ctx context.Context, g *guest, cc *v1alpha1.ComputeContract, out io.Writer) error {
-	if err := client.CheckLog(cc); err != nil {
+	if err := guestaccess.CheckLog(cc); err != nil {
 		return err
 	}
-	if client.LogInGuest(cc) {
-		return s.opts.Contracts.CopyLiveLog(ctx, cc.Name, out, func(w io.Writer) (bool, error) {
+	if guestaccess.LogInGuest(cc) {
+		return guestaccess.CopyLiveLog(ctx, s.opts.Contracts, cc.Name, out, func(w io.Writer) (bool, error) {
 			conn, err := s.login(ctx, g, "")
 			if err != nil {
 				return true, err
@@ -220,7 +220,7 @@ func (s *Server) copyLog(ctx context.Context, g *guest, cc *v1alpha1.ComputeCont
 			return errors.Is(err, guestclient.ErrUnreachable), err
 		})
 	}
-	stored, err := s.opts.Contracts.StoredLog(ctx, cc.Name)
+	stored, err := guestaccess.StoredLog(ctx, s.opts.Contracts, cc.Name)
 	if err != nil {
 		return err
 	}

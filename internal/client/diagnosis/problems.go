@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/client/remote"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -94,7 +95,7 @@ func RefreshReports(ctx context.Context, c *client.Client, w *problem.Workspace,
 		cc := stored.DeepCopy()
 		w.Contracts[name] = cc
 		reads.Go(func() {
-			switch report, err := c.Report(ctx, cc); {
+			switch report, err := guestaccess.Report(ctx, c, cc); {
 			case err == nil:
 				compute.ApplyReport(cc, report, now)
 			case errors.Is(err, client.ErrGuestUnreachable):

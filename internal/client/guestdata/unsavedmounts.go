@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -53,7 +54,7 @@ func unsavedMounts(ctx context.Context, c *client.Client, g client.DeclaredGuest
 	if compute.Unreachable(p.Current) {
 		return nil, client.ErrGuestUnreachable
 	}
-	conn, err := c.Dial(ctx, client.DirectGuest{ComputeContract: p.Current})
+	conn, err := guestaccess.Dial(ctx, c, client.DirectGuest{ComputeContract: p.Current})
 	if err != nil {
 		return nil, err
 	}

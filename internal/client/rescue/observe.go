@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/client/remote"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
@@ -99,7 +100,7 @@ func (l *Live) readObjects(ctx context.Context, f *recoverplan.Facts) error {
 
 // probe finds the guests that present their host keys. It offers them only a new key, which they refuse.
 func (l *Live) probe(ctx context.Context, f *recoverplan.Facts) error {
-	private, _, err := client.GenerateSSHKey()
+	private, _, err := guestaccess.GenerateSSHKey()
 	if err != nil {
 		return err
 	}

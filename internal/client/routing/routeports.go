@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/guest/client/httpprobe"
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
@@ -53,7 +54,7 @@ func withPorts(ctx context.Context, c *client.Client, g client.DeclaredGuest, ch
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectionTimeout)
 	defer cancel()
-	conn, err := c.Dial(ctx, g)
+	conn, err := guestaccess.Dial(ctx, c, g)
 	if err != nil {
 		return
 	}

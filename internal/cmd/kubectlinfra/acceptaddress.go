@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 )
 
 // newAcceptAddress returns `kubectl infra accept-address`.
@@ -26,7 +27,7 @@ func newAcceptAddress(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			endpoint, changed, err := contracts.AcceptAddress(cmd.Context(), g)
+			endpoint, changed, err := guestaccess.AcceptAddress(cmd.Context(), contracts, g)
 			if err != nil {
 				return err
 			}

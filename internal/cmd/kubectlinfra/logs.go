@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -47,19 +48,19 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 			}
 			cc, err := c.ComputeContract(cmd.Context(), name)
 			if waited && apierrors.IsNotFound(err) { // The status can still list the ComputeContract of a canceled request.
-				return client.NeverHeldError(g)
+				return guestaccess.NeverHeldError(g)
 			}
 			if err != nil {
 				return err
 			}
-			if err := client.CheckLog(cc); err != nil {
+			if err := guestaccess.CheckLog(cc); err != nil {
 				return err
 			}
-			if client.LogInGuest(cc) {
+			if guestaccess.LogInGuest(cc) {
 				return printLiveLog(cmd.Context(), c, s, g, name, follow)
 			}
 			if follow && cc.Status.HeldAt == nil {
-				return client.NeverHeldError(g)
+				return guestaccess.NeverHeldError(g)
 			}
 			return printStoredLog(cmd.Context(), c, cc, s)
 		},
@@ -76,7 +77,7 @@ func (f *factory) printPreparationLog(ctx context.Context, s Streams, contracts 
 	if err != nil {
 		return false, err
 	}
-	cc, err := c.PreparingGuest(ctx, contracts, g, follow, func(g client.DeclaredGuest) {
+	cc, err := guestaccess.PreparingGuest(ctx, c, contracts, g, follow, func(g client.DeclaredGuest) {
 		fmt.Fprintf(s.Err, waitingForGuest, g.Contract, g.Deployment.Arg())
 	})
 	if ctx.Err() != nil {
@@ -135,7 +136,7 @@ func printLiveLog(ctx context.Context, c *client.Client, s Streams, g client.Gue
 	if follow {
 		command += " --follow"
 	}
-	return c.CopyLiveLog(ctx, name, s.Out, func(w io.Writer) (bool, error) {
+	return guestaccess.CopyLiveLog(ctx, c, name, s.Out, func(w io.Writer) (bool, error) {
 		s.Out = w
 		err := printGuestLog(ctx, c, s, g, command)
 		e, ok := errors.AsType[*exit](err)
@@ -153,14 +154,14 @@ func printGuestLog(ctx context.Context, c *client.Client, s Streams, g client.Gu
 
 // printStoredLog prints the log that the requester has stored in the API server.
 func printStoredLog(ctx context.Context, c *client.Client, cc *v1alpha1.ComputeContract, s Streams) error {
-	log, err := c.StoredLog(ctx, cc.Name)
+	log, err := guestaccess.StoredLog(ctx, c, cc.Name)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = log.Close() }() // A failure to close does not affect the output.
 	n, err := io.Copy(s.Out, log)
 	if n == 0 && err == nil {
-		_, err = fmt.Fprintln(s.Err, client.NoLog(cc))
+		_, err = fmt.Fprintln(s.Err, guestaccess.NoLog(cc))
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 )
 
@@ -92,7 +93,7 @@ const guestMark = "\x00"
 // guestMark. If bare is true, it also accepts NAME:PATH.
 func cutGuest(arg string, bare bool) (guest, path string, ok bool) {
 	guest, path, ok = strings.Cut(arg, ":")
-	_, name := client.CutUser(guest)
+	_, name := guestaccess.CutUser(guest)
 	isName := bare && filepath.VolumeName(arg) == "" && len(validation.IsDNS1123Subdomain(name)) == 0
 	if !ok || strings.HasPrefix(guest, ".") || strings.HasPrefix(guest, "/") || !strings.Contains(guest, "/") && !isName {
 		return "", "", false

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
@@ -36,7 +36,7 @@ func TestAFailedLoginNamesTheClock(t *testing.T) {
 		"the server's clock is behind":      {func(c *ssh.Certificate) { c.ValidAfter, c.ValidBefore = 0, c.ValidBefore-3600 }, "a wrong clock prevents the login"},
 		"the guest gives no reason":         {func(c *ssh.Certificate) { c.ValidPrincipals = []string{"other"} }, "the guest refused a new certificate"},
 	} {
-		l := &sshLogin{created: time.Now(), files: loginFiles{key: path}, SSHAccess: &client.SSHAccess{
+		l := &sshLogin{created: time.Now(), files: loginFiles{key: path}, SSHAccess: &guestaccess.SSHAccess{
 			User: "root", Address: endpoint.Addr().String(), Port: int32(endpoint.Port()), HostKeys: []ssh.PublicKey{hostKey},
 			Certificate: string(testguest.Line(g.Certify(t, key, c.change))),
 		}}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/util/openssh"
 )
 
@@ -30,7 +31,7 @@ type loginFiles struct{ key, certificate, knownHosts string }
 
 // sshLogin is a temporary directory with a new key, its certificate and the guest's host keys.
 type sshLogin struct {
-	*client.SSHAccess
+	*guestaccess.SSHAccess
 	guest client.GuestRef
 	dir   string
 	files loginFiles
@@ -46,11 +47,11 @@ type sshLogin struct {
 
 // newSSHLogin prepares a login to the guest of a contract. The caller must close it.
 func newSSHLogin(ctx context.Context, c *client.Client, g client.GuestRef) (*sshLogin, error) {
-	private, public, err := client.GenerateSSHKey()
+	private, public, err := guestaccess.GenerateSSHKey()
 	if err != nil {
 		return nil, err
 	}
-	a, err := c.SSHAccess(ctx, g, public)
+	a, err := guestaccess.RequestSSHAccess(ctx, c, g, public)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +116,7 @@ func (l *sshLogin) options() []string {
 
 // sshSettings returns the ssh_config settings for a login, each as KEYWORD=VALUE. Host keys are
 // listed under an alias because the address and port may later belong to another guest.
-func sshSettings(a *client.SSHAccess, alias string, files loginFiles, proxied bool) []string {
+func sshSettings(a *guestaccess.SSHAccess, alias string, files loginFiles, proxied bool) []string {
 	timeout := connectTimeout
 	if proxied { // The proxy may ask for a passphrase.
 		timeout = openssh.LoginTimeout
@@ -143,7 +144,7 @@ func configPath(path string) string {
 // withLogin prepares a login to the guest that the arguments refer to, and passes the login to the
 // given function. The first argument can start with USER@.
 func (f *factory) withLogin(ctx context.Context, args []string, do func(*sshLogin) error) error {
-	user, name := client.CutUser(args[0])
+	user, name := guestaccess.CutUser(args[0])
 	c, g, err := f.guest(ctx, append([]string{name}, args[1:]...))
 	if err != nil {
 		return err

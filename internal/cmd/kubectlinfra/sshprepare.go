@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/client/remote"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
@@ -76,7 +77,7 @@ func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 			return err
 		}
 	}
-	a, err := contracts.SSHAccess(ctx, client.DeclaredGuest{Deployment: found, Contract: contract}, key)
+	a, err := guestaccess.RequestSSHAccess(ctx, contracts, client.DeclaredGuest{Deployment: found, Contract: contract}, key)
 	if err != nil {
 		return err
 	}
@@ -118,7 +119,7 @@ func (d sshDomain) parseHost(host string) (t client.Target, contract string, err
 // replaced atomically. The guest itself may also be replaced after an ssh process has read its
 // settings. That process never gets the new guest's keys, because each guest's certificate and host
 // keys have unique file names.
-func (d sshDomain) writeGuest(host string, a *client.SSHAccess, extra ...string) error {
+func (d sshDomain) writeGuest(host string, a *guestaccess.SSHAccess, extra ...string) error {
 	knownHosts := a.KnownHosts(host)
 	prefix := d.guestPath(knownHosts)
 	files := loginFiles{key: d.keyFile(), certificate: prefix + "-cert.pub", knownHosts: prefix + ".known_hosts"}

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -27,7 +27,7 @@ func TestGuestSettings(t *testing.T) {
 	w.write(t, ".ssh/config", "Include "+includePattern(d.guestsDir(), "*.conf")+"\n")
 	long := "front." + strings.Repeat("a", 253) + ".infra"
 	for host, address := range map[string]string{"a.infra": "192.0.2.1", "b.infra": "2001:db8::1", long: "guest.invalid."} {
-		a, err := client.NewSSHAccess(&v1alpha1.SSHCertificateRequestStatus{
+		a, err := guestaccess.NewSSHAccess(&v1alpha1.SSHCertificateRequestStatus{
 			User: "root", Endpoint: &v1alpha1.ContractEndpoint{Address: address, Port: 22},
 			SSHHostKeys: []string{string(ssh.MarshalAuthorizedKey(testguest.NewKey(t).PublicKey()))},
 		})

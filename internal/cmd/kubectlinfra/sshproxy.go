@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/client/remote"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
@@ -28,7 +28,7 @@ type guestSocket struct {
 }
 
 // listenForGuest serves the socket until it is closed, even if ctx ends earlier.
-func listenForGuest(ctx context.Context, dir string, a *client.SSHAccess) (*guestSocket, error) {
+func listenForGuest(ctx context.Context, dir string, a *guestaccess.SSHAccess) (*guestSocket, error) {
 	path := filepath.Join(dir, "s") // The whole path is limited to about 100 bytes.
 	setting, err := proxySetting(path)
 	if err != nil {
@@ -57,7 +57,7 @@ func listenForGuest(ctx context.Context, dir string, a *client.SSHAccess) (*gues
 	return s, nil
 }
 
-func (s *guestSocket) forward(ctx context.Context, local net.Conn, a *client.SSHAccess) {
+func (s *guestSocket) forward(ctx context.Context, local net.Conn, a *guestaccess.SSHAccess) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = local.Close() })

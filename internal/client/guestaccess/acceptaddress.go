@@ -1,4 +1,4 @@
-package client
+package guestaccess
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/newaddress"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -19,7 +20,7 @@ const addressTimeout = time.Minute
 
 // AcceptAddress makes the requester use the address that a guest's host now publishes, and returns the
 // SSH endpoint. The receiver must be the client that serves ComputeContracts.
-func (c *Client) AcceptAddress(ctx context.Context, g GuestRef) (endpoint string, changed bool, err error) {
+func AcceptAddress(ctx context.Context, c *client.Client, g client.GuestRef) (endpoint string, changed bool, err error) {
 	name, err := g.ComputeContractName()
 	if err != nil {
 		return "", false, err
@@ -32,7 +33,7 @@ func (c *Client) AcceptAddress(ctx context.Context, g GuestRef) (endpoint string
 		return "", false, fmt.Errorf("%s has no guest: check its state with kubectl infra list", g)
 	}
 	if changed = awaitsConsent(cc); changed {
-		if cc, err = c.tryAddress(ctx, cc); err != nil {
+		if cc, err = tryAddress(ctx, c, cc); err != nil {
 			return "", false, fmt.Errorf("%s: %w", g, err)
 		}
 	}
@@ -47,8 +48,8 @@ func awaitsConsent(cc *v1alpha1.ComputeContract) bool {
 }
 
 // tryAddress gives the owner's consent until the requester has answered, so that the consent cannot apply to a later address.
-func (c *Client) tryAddress(ctx context.Context, cc *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
-	if err := StoppedError(cc); err != nil {
+func tryAddress(ctx context.Context, c *client.Client, cc *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
+	if err := client.StoppedError(cc); err != nil {
 		return nil, err
 	}
 	if err := c.Recovery().Instruct(ctx, cc.Name, newaddress.Annotation, cc.Status.Receipt.CID); err != nil {

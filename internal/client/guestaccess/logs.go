@@ -1,4 +1,4 @@
-package client
+package guestaccess
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -28,9 +29,9 @@ func LogInGuest(cc *v1alpha1.ComputeContract) bool {
 
 // NeverHeldError returns an error that explains why a contract has no log to follow: this
 // installation never had a guest for the contract.
-func NeverHeldError(g GuestRef) error {
+func NeverHeldError(g client.GuestRef) error {
 	var elsewhere error
-	if declared, ok := g.(DeclaredGuest); ok {
+	if declared, ok := g.(client.DeclaredGuest); ok {
 		elsewhere = declared.Deployment.ManagedElsewhere()
 	}
 	return cmp.Or(elsewhere, g.EndedError(), fmt.Errorf("the request for %s was canceled before it had a guest", g))
@@ -38,31 +39,31 @@ func NeverHeldError(g GuestRef) error {
 
 // StoredLog opens the log that the requester has stored for a ComputeContract. The caller must
 // close it.
-func (c *Client) StoredLog(ctx context.Context, name string) (io.ReadCloser, error) {
-	return c.logRequest(name).Stream(ctx)
+func StoredLog(ctx context.Context, c *client.Client, name string) (io.ReadCloser, error) {
+	return logRequest(c, name).Stream(ctx)
 }
 
 // AwaitStoredLog waits briefly until the log of a ComputeContract is stored, and returns the log.
-func (c *Client) AwaitStoredLog(ctx context.Context, name string) ([]byte, error) {
+func AwaitStoredLog(ctx context.Context, c *client.Client, name string) ([]byte, error) {
 	waiting, cancel := context.WithTimeout(ctx, storedLogTimeout)
 	defer cancel()
-	err := Poll(waiting, ContractPollInterval, func(ctx context.Context) (bool, error) {
+	err := client.Poll(waiting, client.ContractPollInterval, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		return err == nil && !LogInGuest(cc), err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return c.logRequest(name).DoRaw(ctx)
+	return logRequest(c, name).DoRaw(ctx)
 }
 
-func (c *Client) logRequest(name string) *rest.Request {
+func logRequest(c *client.Client, name string) *rest.Request {
 	return c.API.RESTClient().Get().Resource("computecontracts").Name(name).SubResource("log")
 }
 
 // CheckLog returns an error if the log is only in a guest that is stopped.
 func CheckLog(cc *v1alpha1.ComputeContract) error {
-	if stopped := StoppedError(cc); stopped != nil && LogInGuest(cc) {
+	if stopped := client.StoppedError(cc); stopped != nil && LogInGuest(cc) {
 		return fmt.Errorf("the user data has not finished, so its log is only in the guest: %w", stopped)
 	}
 	return nil
@@ -79,13 +80,13 @@ func NoLog(cc *v1alpha1.ComputeContract) string {
 // CopyLiveLog copies a log from a guest with the function "live", which reports whether it has lost
 // its connection. A job's guest can power off before or during the connection. In that case,
 // CopyLiveLog reads the remaining output from the log that is stored for the named ComputeContract.
-func (c *Client) CopyLiveLog(ctx context.Context, name string, w io.Writer, live func(io.Writer) (lost bool, err error)) error {
+func CopyLiveLog(ctx context.Context, c *client.Client, name string, w io.Writer, live func(io.Writer) (lost bool, err error)) error {
 	printed := &prefix{}
 	lost, failure := live(io.MultiWriter(w, printed))
 	if !lost {
 		return failure
 	}
-	stored, err := c.AwaitStoredLog(ctx, name)
+	stored, err := AwaitStoredLog(ctx, c, name)
 	remainder, ok := bytes.CutPrefix(stored, printed.bytes)
 	if err != nil || !ok || len(stored) == 0 {
 		return failure

@@ -1,4 +1,4 @@
-package client
+package guestaccess
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -38,11 +39,11 @@ type SSHAccess struct {
 	// Notice is the host's announcement of the guest's end, if there is one.
 	Notice string
 	// Dial is Client.DialGuest.
-	Dial Dialer
+	Dial client.Dialer
 }
 
-// SSHAccess requests a certificate for key that is valid for the current guest of a contract.
-func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (*SSHAccess, error) {
+// RequestSSHAccess requests a certificate for key that is valid for the current guest of a contract.
+func RequestSSHAccess(ctx context.Context, c *client.Client, g client.GuestRef, key ssh.PublicKey) (*SSHAccess, error) {
 	name, err := g.ComputeContractName()
 	if err == nil {
 		err = g.EndedError()
@@ -52,7 +53,7 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 	}
 	var notice string
 	if cc, err := c.ComputeContract(ctx, name); err == nil { // a login does not require this read
-		if err := StoppedError(cc); err != nil {
+		if err := client.StoppedError(cc); err != nil {
 			return nil, fmt.Errorf("%s: %w", g, err)
 		}
 		if ending := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionEnding); ending != nil && ending.Status == metav1.ConditionTrue {
@@ -67,7 +68,7 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 		return nil, err
 	}
 	if answer.Status.Endpoint == nil {
-		return nil, fmt.Errorf("%s has no guest yet: %s", g, c.noGuestAdvice(ctx, g, name))
+		return nil, fmt.Errorf("%s has no guest yet: %s", g, noGuestAdvice(ctx, c, g, name))
 	}
 	a, err := NewSSHAccess(&answer.Status)
 	if err != nil {
@@ -78,12 +79,12 @@ func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (
 }
 
 // Dial logs in to the current guest of a contract with a new key. The context limits only the login.
-func (c *Client) Dial(ctx context.Context, g GuestRef) (*guestclient.Client, error) {
+func Dial(ctx context.Context, c *client.Client, g client.GuestRef) (*guestclient.Client, error) {
 	private, public, err := GenerateSSHKey()
 	if err != nil {
 		return nil, err
 	}
-	access, err := c.SSHAccess(ctx, g, public)
+	access, err := RequestSSHAccess(ctx, c, g, public)
 	if err != nil {
 		return nil, err
 	}
@@ -95,8 +96,8 @@ func (c *Client) Dial(ctx context.Context, g GuestRef) (*guestclient.Client, err
 }
 
 // Report logs in to a guest, and returns its agent's report. The error can wrap ErrGuestUnreachable.
-func (c *Client) Report(ctx context.Context, cc *v1alpha1.ComputeContract) (compute.Report, error) {
-	conn, err := c.Dial(ctx, DirectGuest{ComputeContract: cc})
+func Report(ctx context.Context, c *client.Client, cc *v1alpha1.ComputeContract) (compute.Report, error) {
+	conn, err := Dial(ctx, c, client.DirectGuest{ComputeContract: cc})
 	if err != nil {
 		return compute.Report{}, err
 	}
@@ -187,17 +188,17 @@ func GenerateSSHKey() ([]byte, ssh.PublicKey, error) {
 }
 
 // noGuestAdvice says why a ComputeContract has no guest, or how to wait for it.
-func (c *Client) noGuestAdvice(ctx context.Context, g GuestRef, name string) string {
+func noGuestAdvice(ctx context.Context, c *client.Client, g client.GuestRef, name string) string {
 	cc, err := c.ComputeContract(ctx, name)
 	if err != nil || cc.Status.Winner != "" {
-		return g.waitAdvice()
+		return g.WaitAdvice()
 	}
-	if fault := c.offerFault(ctx, &cc.Spec); fault != "" {
+	if fault := c.OfferFault(ctx, &cc.Spec); fault != "" {
 		return fault
 	}
 	if compute.FindsNoBid(cc) {
 		search := compute.Condition(cc, v1alpha1.ConditionBidderFound, metav1.ConditionFalse)
-		return printable.Line(search.Message) + "; to wait for a host: " + g.waitAdvice()
+		return printable.Line(search.Message) + "; to wait for a host: " + g.WaitAdvice()
 	}
-	return g.waitAdvice()
+	return g.WaitAdvice()
 }

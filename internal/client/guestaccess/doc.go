@@ -1,0 +1,2 @@
+// Package guestaccess logs in to guests over SSH, and reads their logs.
+package guestaccess
