@@ -2,23 +2,23 @@ package client
 
 import "context"
 
-// handleHolder is a summary that shows an account.
-type handleHolder interface {
-	// handleField returns the account's DID, and the field that receives its handle.
-	handleField() (did string, handle *string)
+// HandleHolder is a summary that shows an account.
+type HandleHolder interface {
+	// HandleField returns the account's DID, and the field that receives its handle.
+	HandleField() (did string, handle *string)
 }
 
-func (g *GuestSummary) handleField() (did string, handle *string) { return g.Host, &g.HostHandle }
+func (g *GuestSummary) HandleField() (did string, handle *string) { return g.Host, &g.HostHandle }
 
 // AddHandles sets the handle of each item's account, if that handle can be verified in time.
-func AddHandles[T handleHolder](ctx context.Context, ids *Identities, items []T) {
+func AddHandles[T HandleHolder](ctx context.Context, ids *Identities, items []T) {
 	dids := make([]string, len(items))
 	for i, item := range items {
-		dids[i], _ = item.handleField()
+		dids[i], _ = item.HandleField()
 	}
 	handles := ids.Handles(ctx, dids)
 	for _, item := range items {
-		did, handle := item.handleField()
+		did, handle := item.HandleField()
 		*handle = handles[did]
 	}
 }

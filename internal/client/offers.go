@@ -68,7 +68,7 @@ func ReadOffers(ctx context.Context, ids *Identities, dids []string, known map[s
 			if pds == "" {
 				_, pds = ids.resolveLocal(ctx, did)
 			}
-			repo, err := openRepository(ctx, did, pds, ids.DIDResolver)
+			repo, err := OpenRepository(ctx, did, pds, ids.DIDResolver)
 			if err == nil {
 				offers[i], err = readOffer(ctx, repo)
 			}

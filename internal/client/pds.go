@@ -48,8 +48,8 @@ func (c *Client) PDSOf(ctx context.Context, repo string) (string, error) {
 	return r.Status.PDS, nil
 }
 
-// openRepository returns a client for an account's repository. If pds is empty, resolver looks up the PDS.
-func openRepository(ctx context.Context, did, pds string, resolver *atproto.DIDResolver) (*atproto.Client, error) {
+// OpenRepository returns a client for an account's repository. If pds is empty, resolver looks up the PDS.
+func OpenRepository(ctx context.Context, did, pds string, resolver *atproto.DIDResolver) (*atproto.Client, error) {
 	config := atproto.Config{PDS: pds, DID: did, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra"}
 	if pds != "" {
 		identity, err := atproto.NewPDSIdentity(config)

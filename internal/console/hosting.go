@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -28,7 +29,7 @@ func (h *hub) newHosting() *Hosting {
 		return screen
 	}
 	offers := values(h.offers)
-	host := client.SummarizeHost(offers, values(h.hosted))
+	host := hostadmin.SummarizeHost(offers, values(h.hosted))
 	capacity := Table{Title: "Capacity", Columns: []string{"Offer", "State", "Guests", "CPU", "Memory", "Storage"}}
 	conditions := Table{Title: "Conditions", Columns: []string{"Offer", "Type", "Status", "Reason", "Message"}, Empty: "No offer is published yet. Check that the bidder is running."}
 	guests := Table{Title: "Guests by tenant", Columns: []string{"Tenant", "Name", "State", "Size", "Age", "Ends", "Note"}, Empty: "You host no guests."}
@@ -51,7 +52,7 @@ func (h *hub) newHosting() *Hosting {
 			conditions.add(o.Name+"/"+c.Type, nil, o.Name, c.Type, string(c.Status), c.Reason, c.Message)
 		}
 	}
-	slices.SortStableFunc(host.Guests, func(a, b client.HostedGuest) int { return cmp.Compare(h.account(a.Tenant), h.account(b.Tenant)) })
+	slices.SortStableFunc(host.Guests, func(a, b hostadmin.HostedGuest) int { return cmp.Compare(h.account(a.Tenant), h.account(b.Tenant)) })
 	for i := range host.Guests {
 		g, ends := &host.Guests[i], ""
 		if g.EndsAt != nil {
@@ -91,16 +92,16 @@ func (s *Server) suspend(ctx context.Context, r *ActionRequest, suspended bool) 
 			return nil, failf(http.StatusUnprocessableEntity, "the reason is required: tell the tenant why the guest is suspended, in words that can be public")
 		}
 	}
-	host, err := s.opts.Client.Host(ctx)
+	host, err := hostadmin.ReadHost(ctx, s.opts.Client)
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(host.Guests, func(g client.HostedGuest) bool { return g.Name == r.Key && g.UID() == r.UID })
+	i := slices.IndexFunc(host.Guests, func(g hostadmin.HostedGuest) bool { return g.Name == r.Key && g.UID() == r.UID })
 	if i < 0 {
 		return nil, errReplaced
 	}
 	if !suspended && host.Guests[i].StoppedByTenant() {
 		warn(ctx, "the guest stays stopped until its tenant starts it")
 	}
-	return result, afterWrite(s.opts.Client.Suspend(ctx, &host.Guests[i], suspension))
+	return result, afterWrite(hostadmin.Suspend(ctx, s.opts.Client, &host.Guests[i], suspension))
 }

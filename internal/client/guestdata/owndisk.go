@@ -4,15 +4,16 @@ import (
 	"context"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // checkOwnDisk is like CheckOwnRoom for the data that a replacement restores. Hosts admit a guest without knowing its data.
 func checkOwnDisk(ctx context.Context, c *client.Client, contract *v1alpha1.Contract, bytes int64, o *client.DataOptions) error {
-	if client.FitsAnyHost(bytes) {
+	if hostadmin.FitsAnyHost(bytes) {
 		return nil
 	}
-	offer := c.SoleOwnOffer(ctx, contract.BidderDIDs)
+	offer := hostadmin.SoleOwnOffer(ctx, c, contract.BidderDIDs)
 	if offer == nil {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/guestdata"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -103,7 +104,7 @@ func (u *ProjectUpdate) hostFree(ctx context.Context, g client.DeclaredGuest) *i
 	if err != nil || p.Current == nil {
 		return nil
 	}
-	if free, known := u.Options.Contracts.HostFreeBytes(ctx, p.Current); known {
+	if free, known := hostadmin.HostFreeBytes(ctx, u.Options.Contracts, p.Current); known {
 		return &free
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/adoption"
 	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
@@ -58,7 +59,7 @@ func (l *Live) Run(ctx context.Context, step recoverplan.Step, from string) (err
 	case recoverplan.Release:
 		return c.Recovery().Release(ctx, l.repo, step.Award)
 	case recoverplan.ReportLost:
-		return c.ReportLost(ctx, l.offer.Name, step.Receipts)
+		return hostadmin.ReportLost(ctx, c, l.offer.Name, step.Receipts)
 	case recoverplan.CreateInfra:
 		_, err = c.API.Infras().Create(ctx, step.Infra, metav1.CreateOptions{FieldManager: "kubectl-infra"})
 	case recoverplan.CompleteInfra:

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/client/remote"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
@@ -63,7 +64,7 @@ func (l *Live) readAccount(ctx context.Context, f *recoverplan.Facts) error {
 	if f.History, err = c.Recovery().History(ctx, repo.Name); err != nil {
 		return err
 	}
-	host, err := c.Host(ctx)
+	host, err := hostadmin.ReadHost(ctx, c)
 	if err != nil && !client.IsNotServed(err) {
 		return err
 	}
@@ -72,7 +73,7 @@ func (l *Live) readAccount(ctx context.Context, f *recoverplan.Facts) error {
 			l.offer, f.Offer = &Offer{o, host.Offers[i].Used}, string(o.UID)
 		}
 	}
-	held, err := client.HeldReceipts(ctx, repo.Status.DID, repo.Status.PDS)
+	held, err := hostadmin.HeldReceipts(ctx, repo.Status.DID, repo.Status.PDS)
 	for _, receipt := range held {
 		f.Hosted = append(f.Hosted, recovery.SummarizeReceipt(receipt))
 	}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -80,21 +81,21 @@ func (p *Plan) checkOffer(offer *Offer) {
 		}
 		p.checkArchitecture(item, offer)
 		size := guestsize.Effective(offer.Spec.Provider, guestsize.Size(ptr.Deref(item.Declared.Resources, v1alpha1.ComputeResources{})))
-		if exceeded := client.ExceededSize(offer.ComputeOffer, size); exceeded != nil {
+		if exceeded := hostadmin.ExceededSize(offer.ComputeOffer, size); exceeded != nil {
 			excess = append(excess, exceeded...)
 			continue
 		}
-		if all = client.WithGuest(all, size); client.ExceededLimits("capacity", offer.Spec.Capacity, client.WithGuest(admitted, size)) == nil {
-			admitted, fitting = client.WithGuest(admitted, size), append(fitting, Name(item))
+		if all = hostadmin.WithGuest(all, size); hostadmin.ExceededLimits("capacity", offer.Spec.Capacity, hostadmin.WithGuest(admitted, size)) == nil {
+			admitted, fitting = hostadmin.WithGuest(admitted, size), append(fitting, Name(item))
 		}
 	}
-	if err := client.CheckDisk(offer.ComputeOffer, data...); err != nil && !p.rescue.IgnoreCapacity {
+	if err := hostadmin.CheckDisk(offer.ComputeOffer, data...); err != nil && !p.rescue.IgnoreCapacity {
 		p.obstructf("%v\n  To recover only some guests, specify their names. If their files are sparse, add --ignore-capacity.", err)
 	}
-	if excess = append(excess, client.ExceededLimits("capacity", offer.Spec.Capacity, all)...); len(fitting) == guests || p.rescue.IgnoreCapacity {
+	if excess = append(excess, hostadmin.ExceededLimits("capacity", offer.Spec.Capacity, all)...); len(fitting) == guests || p.rescue.IgnoreCapacity {
 		return
 	}
-	advice := client.CapacityAdvice(offer.ComputeOffer, all) + "\n  If other hosts will take some of the guests, add --ignore-capacity."
+	advice := hostadmin.CapacityAdvice(offer.ComputeOffer, all) + "\n  If other hosts will take some of the guests, add --ignore-capacity."
 	if len(fitting) > 0 {
 		advice += "\n  To recover only the guests that fit, run: kubectl infra recover " + strings.Join(fitting, " ") + p.rescue.flags()
 	}

@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestdata"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -255,7 +256,7 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 	if err != nil {
 		return err
 	}
-	if err := c.CheckOwnRoom(ctx, d.Declared(o.contractName()), o.sourceBytes); err != nil && o.wait && o.dryRun == dryRunNone {
+	if err := hostadmin.CheckOwnRoom(ctx, c, d.Declared(o.contractName()), o.sourceBytes); err != nil && o.wait && o.dryRun == dryRunNone {
 		return err
 	} else if err != nil { // The request can wait for room.
 		fmt.Fprintf(o.Err, "Warning: %v\n", err)

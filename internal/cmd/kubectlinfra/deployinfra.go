@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestdata"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/compose"
@@ -96,7 +97,7 @@ func (r *deployRun) newInfra(ctx context.Context, guest provision.GuestOptions, 
 
 // checkHosts returns an error if all the hosts that it can find offer only processes, or if the user's own one is full.
 func (r *deployRun) checkHosts(ctx context.Context, contract *v1alpha1.Contract) error {
-	if err := r.client.CheckOwnRoom(ctx, contract, r.sourceBytes); err != nil {
+	if err := hostadmin.CheckOwnRoom(ctx, r.client, contract, r.sourceBytes); err != nil {
 		return err
 	}
 	search := &client.OfferSearch{Known: contract.BidderDIDs}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 )
 
 // newHost returns `kubectl infra host`.
@@ -52,7 +53,7 @@ type hostSelection struct {
 
 func (o *hostSelection) addFlag(cmd *cobra.Command, help string) {
 	cmd.Flags().StringVar(&o.tenant, "tenant", "", help)
-	completeFlag(cmd, "tenant", o.completeHost(func(ctx context.Context, h *client.Host, _ []string) (accounts []string) {
+	completeFlag(cmd, "tenant", o.completeHost(func(ctx context.Context, h *hostadmin.Host, _ []string) (accounts []string) {
 		h.AddHandles(ctx, o.clusterIdentities())
 		for i := range h.Guests { // The guests are sorted by tenant.
 			if i == 0 || h.Guests[i].Tenant != h.Guests[i-1].Tenant {
@@ -64,12 +65,12 @@ func (o *hostSelection) addFlag(cmd *cobra.Command, help string) {
 }
 
 // read returns what the workspace hosts, limited to the account in --tenant.
-func (o *hostSelection) read(cmd *cobra.Command) (*client.Client, *client.Host, error) {
+func (o *hostSelection) read(cmd *cobra.Command) (*client.Client, *hostadmin.Host, error) {
 	c, err := o.client()
 	if err != nil {
 		return nil, nil, err
 	}
-	h, err := c.Host(cmd.Context())
+	h, err := hostadmin.ReadHost(cmd.Context(), c)
 	if err != nil || !cmd.Flags().Changed("tenant") {
 		return c, h, err
 	}
@@ -83,7 +84,7 @@ func (o *hostSelection) read(cmd *cobra.Command) (*client.Client, *client.Host, 
 
 // guests returns the guests that the arguments name. Without arguments, it returns all guests of
 // --tenant that are not being deleted. It fails unless every argument names a guest.
-func (o *hostSelection) guests(cmd *cobra.Command, names []string) (*client.Client, []*client.HostedGuest, error) {
+func (o *hostSelection) guests(cmd *cobra.Command, names []string) (*client.Client, []*hostadmin.HostedGuest, error) {
 	if byTenant := cmd.Flags().Changed("tenant"); byTenant == (len(names) > 0) {
 		return nil, nil, usage(cmd, "specify either the names of guests or --tenant; `kubectl infra host` lists both")
 	}
@@ -102,7 +103,7 @@ func (o *hostSelection) guests(cmd *cobra.Command, names []string) (*client.Clie
 		}
 		selected[g.Name] = true
 	}
-	var guests []*client.HostedGuest
+	var guests []*hostadmin.HostedGuest
 	for i := range h.Guests {
 		if g := &h.Guests[i]; selected[g.Name] || len(names) == 0 && !g.Deleting() {
 			guests = append(guests, g)
@@ -116,6 +117,6 @@ func (o *hostSelection) guests(cmd *cobra.Command, names []string) (*client.Clie
 }
 
 // describeHosted names a guest and its tenant in a message.
-func describeHosted(g *client.HostedGuest) string {
+func describeHosted(g *hostadmin.HostedGuest) string {
 	return fmt.Sprintf("guest %s of %s", g.Name, quote(g.Account()))
 }

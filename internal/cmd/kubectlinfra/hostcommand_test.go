@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -31,7 +31,7 @@ func (w *hostWorld) awaitHost(want string) (out string) {
 	return out
 }
 
-func (w *hostWorld) hostSummary() (h client.Host) {
+func (w *hostWorld) hostSummary() (h hostadmin.Host) {
 	w.t.Helper()
 	require.NoError(w.t, json.Unmarshal([]byte(w.run(w.t, "host", "-o", "json")), &h))
 	return h
@@ -63,7 +63,7 @@ func TestHostCommands(t *testing.T) {
 	require.Regexp(t, `\nlocal +Ready +1/\S+ +1/\S+ +1Gi/\S+ +10Gi/\S+\n`, out)
 	guest := w.hostSummary().Guests[0]
 	require.Equal(t, w.Repo.DID(), guest.Tenant)
-	var fromYAML client.Host
+	var fromYAML hostadmin.Host
 	require.NoError(t, yaml.UnmarshalStrict([]byte(w.run(t, "host", "-o", "yaml", "--tenant", guest.Handle)), &fromYAML))
 	require.Equal(t, name, fromYAML.Guests[0].Name)
 	require.NotContains(t, w.run(t, "host", "--tenant", "did:web:other.invalid"), name)

@@ -6,11 +6,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 )
 
 // completeHost returns a completer for words from the host's summary. It completes nothing after an error.
-func (f *factory) completeHost(words func(ctx context.Context, h *client.Host, args []string) []string) completer {
+func (f *factory) completeHost(words func(ctx context.Context, h *hostadmin.Host, args []string) []string) completer {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
@@ -18,7 +18,7 @@ func (f *factory) completeHost(words func(ctx context.Context, h *client.Host, a
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		h, err := c.Host(ctx)
+		h, err := hostadmin.ReadHost(ctx, c)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -27,8 +27,8 @@ func (f *factory) completeHost(words func(ctx context.Context, h *client.Host, a
 }
 
 // completeHostedGuests completes the names of the hosted guests to which a command applies.
-func (f *factory) completeHostedGuests(applies func(*client.HostedGuest) bool) completer {
-	return f.completeHost(func(_ context.Context, h *client.Host, args []string) (names []string) {
+func (f *factory) completeHostedGuests(applies func(*hostadmin.HostedGuest) bool) completer {
+	return f.completeHost(func(_ context.Context, h *hostadmin.Host, args []string) (names []string) {
 		for i := range h.Guests {
 			if g := &h.Guests[i]; applies(g) && !g.Deleting() && !slices.Contains(args, g.Name) {
 				names = append(names, g.Name+"\t"+g.State)
@@ -39,7 +39,7 @@ func (f *factory) completeHostedGuests(applies func(*client.HostedGuest) bool) c
 }
 
 // offerNames completes the first argument to the name of an offer.
-func offerNames(_ context.Context, h *client.Host, args []string) (names []string) {
+func offerNames(_ context.Context, h *hostadmin.Host, args []string) (names []string) {
 	if len(args) > 0 {
 		return nil
 	}

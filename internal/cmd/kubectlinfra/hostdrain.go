@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 )
 
 // newHostDrain returns `kubectl infra host drain`.
@@ -50,7 +51,7 @@ func newHostDrain(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func drainOffer(cmd *cobra.Command, s Streams, c *client.Client, offer *client.HostOffer, guests []*client.HostedGuest, flags *noticeFlags) error {
+func drainOffer(cmd *cobra.Command, s Streams, c *client.Client, offer *hostadmin.HostOffer, guests []*hostadmin.HostedGuest, flags *noticeFlags) error {
 	var ends strings.Builder
 	now := s.Clock.Now()
 	notice := flags.notice(cmd, now, offer.Drain)
@@ -74,7 +75,7 @@ func drainOffer(cmd *cobra.Command, s Streams, c *client.Client, offer *client.H
 		}
 		notice = flags.notice(cmd, s.Clock.Now(), offer.Drain)
 	}
-	if err := c.Drain(cmd.Context(), offer, notice); err != nil {
+	if err := hostadmin.Drain(cmd.Context(), c, offer, notice); err != nil {
 		return err
 	}
 	fmt.Fprintf(s.hints(), "drain of offer %s scheduled\n%sThe offer accepts no guests until you run `kubectl infra host drain %[1]s --cancel`.\n", offer.Name, unprinted)
@@ -82,25 +83,25 @@ func drainOffer(cmd *cobra.Command, s Streams, c *client.Client, offer *client.H
 }
 
 // checkNoNewGuests fails if the offer now has a guest that the user has not seen.
-func checkNoNewGuests(ctx context.Context, c *client.Client, offer *client.HostOffer, shown []*client.HostedGuest) error {
-	h, err := c.Host(ctx)
+func checkNoNewGuests(ctx context.Context, c *client.Client, offer *hostadmin.HostOffer, shown []*hostadmin.HostedGuest) error {
+	h, err := hostadmin.ReadHost(ctx, c)
 	if err != nil {
 		return err
 	}
 	for _, g := range h.GuestsOf(offer) {
-		if !slices.ContainsFunc(shown, func(known *client.HostedGuest) bool { return known.Name == g.Name }) {
+		if !slices.ContainsFunc(shown, func(known *hostadmin.HostedGuest) bool { return known.Name == g.Name }) {
 			return fmt.Errorf("guest %s was rented in the meantime, so the offer was not drained: run the command again", g.Name)
 		}
 	}
 	return nil
 }
 
-func cancelDrain(cmd *cobra.Command, s Streams, c *client.Client, offer *client.HostOffer, guests []*client.HostedGuest) error {
+func cancelDrain(cmd *cobra.Command, s Streams, c *client.Client, offer *hostadmin.HostOffer, guests []*hostadmin.HostedGuest) error {
 	if offer.Drain == nil {
 		fmt.Fprintf(s.Out, "offer %s has no drain\n", offer.Name)
 		return nil
 	}
-	if err := c.Drain(cmd.Context(), offer, nil); err != nil {
+	if err := hostadmin.Drain(cmd.Context(), c, offer, nil); err != nil {
 		return err
 	}
 	fmt.Fprintf(s.Out, "drain of offer %s canceled\n", offer.Name)

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -34,7 +35,7 @@ func newHostEvict(f *factory, s Streams) *cobra.Command {
 			}
 			return evictGuests(cmd, s, c, guests, flags)
 		},
-		ValidArgsFunction: f.completeHostedGuests(func(g *client.HostedGuest) bool {
+		ValidArgsFunction: f.completeHostedGuests(func(g *hostadmin.HostedGuest) bool {
 			return g.Offer != "" && (!flags.cancel || g.Eviction != nil)
 		}),
 	}
@@ -43,7 +44,7 @@ func newHostEvict(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func evictGuests(cmd *cobra.Command, s Streams, c *client.Client, guests []*client.HostedGuest, flags *noticeFlags) error {
+func evictGuests(cmd *cobra.Command, s Streams, c *client.Client, guests []*hostadmin.HostedGuest, flags *noticeFlags) error {
 	var ends strings.Builder
 	now := s.Clock.Now()
 	for _, g := range guests {
@@ -65,7 +66,7 @@ func evictGuests(cmd *cobra.Command, s Streams, c *client.Client, guests []*clie
 	}
 	for _, g := range guests {
 		notice := flags.notice(cmd, now, (*v1alpha1.Drain)(g.Eviction))
-		if err := c.Evict(cmd.Context(), g, notice); err != nil {
+		if err := hostadmin.Evict(cmd.Context(), c, g, notice); err != nil {
 			return err
 		}
 		fmt.Fprintf(s.Out, "eviction of guest %s scheduled\n", g.Name)
@@ -75,12 +76,12 @@ func evictGuests(cmd *cobra.Command, s Streams, c *client.Client, guests []*clie
 	return nil
 }
 
-func cancelEvictions(cmd *cobra.Command, s Streams, c *client.Client, guests []*client.HostedGuest) error {
+func cancelEvictions(cmd *cobra.Command, s Streams, c *client.Client, guests []*hostadmin.HostedGuest) error {
 	for _, g := range guests {
 		if g.Eviction == nil {
 			fmt.Fprintf(s.Out, "%s has no eviction\n", describeHosted(g))
 		} else {
-			if err := c.Evict(cmd.Context(), g, nil); err != nil {
+			if err := hostadmin.Evict(cmd.Context(), c, g, nil); err != nil {
 				return err
 			}
 			fmt.Fprintf(s.Out, "eviction of guest %s canceled\n", g.Name)

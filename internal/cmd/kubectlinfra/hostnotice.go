@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -54,8 +54,8 @@ func (n *noticeFlags) validate(cmd *cobra.Command) error {
 
 // notice returns the notice that the flags describe. If a notice is already scheduled, an omitted
 // flag keeps its value. Otherwise a repeated command would move a time that tenants rely on.
-func (n *noticeFlags) notice(cmd *cobra.Command, now time.Time, scheduled *v1alpha1.Drain) *client.Notice {
-	notice := &client.Notice{At: now.Add(n.after.Duration).UTC().Truncate(time.Second), Reason: n.reason}
+func (n *noticeFlags) notice(cmd *cobra.Command, now time.Time, scheduled *v1alpha1.Drain) *hostadmin.Notice {
+	notice := &hostadmin.Notice{At: now.Add(n.after.Duration).UTC().Truncate(time.Second), Reason: n.reason}
 	if scheduled != nil && !cmd.Flags().Changed("after") && now.Sub(scheduled.At.Time) < staleNotice {
 		notice.At = scheduled.At.UTC()
 	}
@@ -66,7 +66,7 @@ func (n *noticeFlags) notice(cmd *cobra.Command, now time.Time, scheduled *v1alp
 }
 
 // describeEnd returns a sentence that says when a guest ends and what happens to its disk.
-func describeEnd(g *client.HostedGuest, now, at time.Time) string {
+func describeEnd(g *hostadmin.HostedGuest, now, at time.Time) string {
 	disk := "its disk is then deleted permanently"
 	switch {
 	case g.KeepSeconds == nil:

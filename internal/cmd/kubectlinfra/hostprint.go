@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 )
@@ -19,7 +19,7 @@ const maxRemedyLength = 600
 
 // printHost prints the tables of `kubectl infra host`. It then explains the guests' problems, and
 // the offers' drains and problems.
-func printHost(s Streams, h *client.Host, wide bool) error {
+func printHost(s Streams, h *hostadmin.Host, wide bool) error {
 	now := s.Clock.Now()
 	if len(h.Guests) == 0 {
 		fmt.Fprintln(s.Err, "No hosted guests found.")
@@ -48,13 +48,13 @@ func printHost(s Streams, h *client.Host, wide bool) error {
 		}
 	}
 	if len(h.Offers) == 0 {
-		fmt.Fprintf(s.Err, "This installation has no offer. To offer guests, %s.\n", client.HowToOffer)
+		fmt.Fprintf(s.Err, "This installation has no offer. To offer guests, %s.\n", hostadmin.HowToOffer)
 	}
 	return nil
 }
 
 // hostedGuestRows omits the columns that would be the same or empty in every row, unless wide is true.
-func hostedGuestRows(h *client.Host, now time.Time, wide bool) [][]string {
+func hostedGuestRows(h *hostadmin.Host, now time.Time, wide bool) [][]string {
 	row := func(cells []string, offer, did, note string) []string {
 		if wide || len(h.Offers) > 1 {
 			cells = append(cells, offer)
@@ -85,7 +85,7 @@ func hostedGuestRows(h *client.Host, now time.Time, wide bool) [][]string {
 }
 
 // guestNote describes a guest's problem, suspension and scheduled end.
-func guestNote(g *client.HostedGuest, now time.Time) string {
+func guestNote(g *hostadmin.HostedGuest, now time.Time) string {
 	var notes []string
 	if g.Problem != "" {
 		notes = append(notes, g.Problem)
@@ -103,7 +103,7 @@ func guestNote(g *client.HostedGuest, now time.Time) string {
 	return strings.Join(notes, "; ")
 }
 
-func hostedDiskRows(h *client.Host, now time.Time) [][]string {
+func hostedDiskRows(h *hostadmin.Host, now time.Time) [][]string {
 	rows := [][]string{{"TENANT", "KEPT DISK", "SIZE", "DISK USED", "KEPT UNTIL"}}
 	for _, d := range h.KeptDisks {
 		used := unknownCell
@@ -118,7 +118,7 @@ func hostedDiskRows(h *client.Host, now time.Time) [][]string {
 	return rows
 }
 
-func hostOfferRows(h *client.Host) [][]string {
+func hostOfferRows(h *hostadmin.Host) [][]string {
 	rows := [][]string{{"OFFER", "STATE", "GUESTS", "CPU", "MEMORY", "STORAGE"}}
 	for i := range h.Offers {
 		o := &h.Offers[i]
@@ -128,7 +128,7 @@ func hostOfferRows(h *client.Host) [][]string {
 }
 
 // offerNotes returns the predicates of sentences whose subject is the offer.
-func offerNotes(o *client.HostOffer, now time.Time) (notes []string) {
+func offerNotes(o *hostadmin.HostOffer, now time.Time) (notes []string) {
 	if o.Drain != nil {
 		note := "accepts no new guests, because it has a drain at " + absoluteTime(now, o.Drain.At.Time)
 		notes = append(notes, withReason(note, o.Drain.Reason))

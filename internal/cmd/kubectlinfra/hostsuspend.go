@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -31,7 +31,7 @@ func newHostSuspend(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			for _, g := range guests {
-				if err := c.Suspend(cmd.Context(), g, &v1alpha1.Suspension{Reason: reason}); err != nil {
+				if err := hostadmin.Suspend(cmd.Context(), c, g, &v1alpha1.Suspension{Reason: reason}); err != nil {
 					return err
 				}
 				public := ""
@@ -42,7 +42,7 @@ func newHostSuspend(f *factory, s Streams) *cobra.Command {
 			}
 			return nil
 		},
-		ValidArgsFunction: f.completeHostedGuests(func(g *client.HostedGuest) bool { return g.Suspension == nil }),
+		ValidArgsFunction: f.completeHostedGuests(func(g *hostadmin.HostedGuest) bool { return g.Suspension == nil }),
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "Why the guest is suspended. The reason is required, and anyone can read it.")
 	completeFlag(cmd, "reason", oneOf())
@@ -68,7 +68,7 @@ func newHostResume(f *factory, s Streams) *cobra.Command {
 					fmt.Fprintf(s.Out, "%s is not suspended\n", describeHosted(g))
 					continue
 				}
-				if err := c.Suspend(cmd.Context(), g, nil); err != nil {
+				if err := hostadmin.Suspend(cmd.Context(), c, g, nil); err != nil {
 					return err
 				}
 				stopped := ""
@@ -79,7 +79,7 @@ func newHostResume(f *factory, s Streams) *cobra.Command {
 			}
 			return nil
 		},
-		ValidArgsFunction: f.completeHostedGuests(func(g *client.HostedGuest) bool { return g.Suspension != nil }),
+		ValidArgsFunction: f.completeHostedGuests(func(g *hostadmin.HostedGuest) bool { return g.Suspension != nil }),
 	}
 	selection.addFlag(cmd, "Resume all guests of this account (a handle or a DID).")
 	return cmd

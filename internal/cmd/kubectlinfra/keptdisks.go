@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 )
 
 // newKeptDisks returns `kubectl infra kept-disks`.
@@ -32,7 +33,7 @@ func newKeptDisks(f *factory, s Streams) *cobra.Command {
 			if !cmd.Flags().Changed("delete") {
 				return f.printHostedDisks(cmd.Context(), c, s)
 			}
-			if err := c.DeleteKeptDisk(cmd.Context(), name, timeout); err != nil {
+			if err := hostadmin.DeleteKeptDisk(cmd.Context(), c, name, timeout); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(s.Out, "kept disk %s deleted\n", name)
@@ -45,7 +46,7 @@ func newKeptDisks(f *factory, s Streams) *cobra.Command {
 }
 
 func (f *factory) printHostedDisks(ctx context.Context, c *client.Client, s Streams) error {
-	disks, err := c.HostedDisks(ctx)
+	disks, err := hostadmin.HostedDisks(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -11,11 +11,12 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 )
 
 // rebuildOptions contains the flags of `kubectl infra rebuild`.
 type rebuildOptions struct {
-	client.LedgerRef
+	hostadmin.LedgerRef
 	offer      string
 	reportLost bool
 	timeout    time.Duration
@@ -55,10 +56,10 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 				}
 			}
 			if o.offer == "" {
-				if err := c.RequestRebuild(ctx, args[0], &o.LedgerRef); err != nil {
+				if err := hostadmin.RequestRebuild(ctx, c, args[0], &o.LedgerRef); err != nil {
 					return err
 				}
-			} else if names, err = c.RequestOfferRebuild(ctx, o.offer, o.reportLost); err == nil && len(names) == 0 {
+			} else if names, err = hostadmin.RequestOfferRebuild(ctx, c, o.offer, o.reportLost); err == nil && len(names) == 0 {
 				fmt.Fprintf(s.Out, "computeoffer/%s has no held guests to rebuild\n", o.offer)
 			}
 			deadline := time.Now().Add(o.timeout)
@@ -87,7 +88,7 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 
 // reportRebuild waits for the rebuild of one ManagedDeployment, and prints the result.
 func reportRebuild(ctx context.Context, c *client.Client, name string, deadline time.Time, out io.Writer) error {
-	deleted, err := c.AwaitRebuild(ctx, name, deadline)
+	deleted, err := hostadmin.AwaitRebuild(ctx, c, name, deadline)
 	switch {
 	case err != nil:
 	case deleted:

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
@@ -150,8 +150,8 @@ func (s *setup) changeCapacity(o *Offer, value string) error {
 		return q.String()
 	}
 	s.line("Capacity", "the guests' sizes may add up to %s of cpu, %s of memory and %s of storage", limit(o.Capacity.CPU), limit(o.Capacity.Memory), limit(o.Capacity.Storage))
-	usual := client.WithGuest(hosting.OfferedCapacity{}, guestsize.Effective(o.provider(), guestsize.Size{}))
-	if exceeded := client.ExceededLimits("capacity", o.Capacity, usual); exceeded != nil {
+	usual := hostadmin.WithGuest(hosting.OfferedCapacity{}, guestsize.Effective(o.provider(), guestsize.Size{}))
+	if exceeded := hostadmin.ExceededLimits("capacity", o.Capacity, usual); exceeded != nil {
 		s.line("", "Warning: no guest of the default size fits: %s", strings.Join(exceeded, "; "))
 	}
 	return nil

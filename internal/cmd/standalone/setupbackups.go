@@ -13,7 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	backupcontroller "socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -207,7 +207,7 @@ func (s *setup) printRecovery(ctx context.Context, c *Config) {
 
 // warnOfEarlierOffer ignores errors, because the service reports the same receipts.
 func (s *setup) warnOfEarlierOffer(ctx context.Context, pds string) {
-	if held, _ := client.HeldReceipts(ctx, s.config.Account, pds); len(held) > 0 {
+	if held, _ := hostadmin.HeldReceipts(ctx, s.config.Account, pds); len(held) > 0 {
 		s.line("Offer", "Warning: another installation of this account hosts guests (%d). This offer replaces that one, and can take its requests.\n"+
 			"If that machine still runs, stop its service first, or use another account. If it is lost, run kubectl-infra recover afterwards.", len(held))
 	}

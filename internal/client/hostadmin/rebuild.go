@@ -1,4 +1,4 @@
-package client
+package hostadmin
 
 import (
 	"cmp"
@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
@@ -33,7 +34,7 @@ type LedgerRef struct {
 
 // RequestRebuild sets the rebuild annotation on a ManagedDeployment. If the ManagedDeployment does
 // not exist, RequestRebuild creates a placeholder for the hosting controller to rebuild.
-func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) error {
+func RequestRebuild(ctx context.Context, c *client.Client, name string, o *LedgerRef) error {
 	api := c.Hosting.ManagedDeployments()
 	d, err := api.Get(ctx, name, metav1.GetOptions{})
 	differs := func(flag, value string) bool { return flag != "" && flag != value }
@@ -62,13 +63,13 @@ func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) 
 
 // HeldReceipts returns the receipts in the state held that an account has published at a PDS.
 func HeldReceipts(ctx context.Context, did, url string) (held []*socialweb.MarketReceipt, _ error) {
-	pds, err := openRepository(ctx, did, url, nil)
+	pds, err := client.OpenRepository(ctx, did, url, nil)
 	if err != nil {
 		return nil, err
 	}
 	records, err := recovery.AccountOf(pds, "").Records.List(ctx, lexicons.MarketReceipt)
 	if err != nil {
-		return nil, &PDSError{err}
+		return nil, &client.PDSError{Err: err}
 	}
 	for _, key := range slices.Sorted(maps.Keys(records)) {
 		if r, err := market.Decode[socialweb.MarketReceipt](lexicons.MarketReceipt, records[key]); err == nil && r.State == market.ReceiptHeld {
@@ -85,7 +86,7 @@ func HeldReceipts(ctx context.Context, did, url string) (held []*socialweb.Marke
 //
 // A guest for which the provider has no ledger is reported as lost if the account has rented it from
 // itself and has released it, or if reportLost is true.
-func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLost bool) (names []string, refused error) {
+func RequestOfferRebuild(ctx context.Context, c *client.Client, name string, reportLost bool) (names []string, refused error) {
 	offer, err := c.Hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil, err
@@ -116,13 +117,13 @@ func (c *Client) RequestOfferRebuild(ctx context.Context, name string, reportLos
 		}
 	}
 	if len(lost) > 0 {
-		refused = errors.Join(refused, c.ReportLost(ctx, name, lost))
+		refused = errors.Join(refused, ReportLost(ctx, c, name, lost))
 	}
 	return names, refused
 }
 
 // ReportLost tells the bidder of an offer to end receipts of an earlier offer. It replaces the previous instruction.
-func (c *Client) ReportLost(ctx context.Context, offer string, receipts []string) error {
+func ReportLost(ctx context.Context, c *client.Client, offer string, receipts []string) error {
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationLostGuests, strings.Join(receipts, ","))
 	_, err := c.Hosting.ComputeOffers().Patch(ctx, offer, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
 	return err
@@ -134,8 +135,8 @@ func (c *Client) ReportLost(ctx context.Context, offer string, receipts []string
 // AwaitRebuild never deletes a placeholder, even if the rebuild fails. The provider's ledger could
 // become available just as the placeholder is deleted. The deletion would then destroy the guests
 // in the ledger.
-func (c *Client) AwaitRebuild(ctx context.Context, name string, deadline time.Time) (deleted bool, err error) {
-	err = Poll(ctx, rebuildPollInterval, func(ctx context.Context) (bool, error) {
+func AwaitRebuild(ctx context.Context, c *client.Client, name string, deadline time.Time) (deleted bool, err error) {
+	err = client.Poll(ctx, rebuildPollInterval, func(ctx context.Context) (bool, error) {
 		d, err := c.Hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err): // The bidder deleted it because the guest was released or is lost.

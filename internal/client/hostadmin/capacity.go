@@ -1,4 +1,4 @@
-package client
+package hostadmin
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
 	"socialweb.computer/infra-apiserver/internal/problem"
@@ -72,8 +73,8 @@ func CapacityAdvice(o *hostingv1.ComputeOffer, needed hostingv1.OfferedCapacity)
 
 // CheckOwnRoom returns an error if only the account's own offer may host a new contract, and has no room for it
 // or for the bytes that it restores. If anything is unknown, it returns nil, and the request itself shows the result.
-func (c *Client) CheckOwnRoom(ctx context.Context, contract *v1alpha1.Contract, restored int64) error {
-	offer := c.SoleOwnOffer(ctx, contract.BidderDIDs)
+func CheckOwnRoom(ctx context.Context, c *client.Client, contract *v1alpha1.Contract, restored int64) error {
+	offer := SoleOwnOffer(ctx, c, contract.BidderDIDs)
 	if offer == nil {
 		return nil
 	}
@@ -138,17 +139,17 @@ func (o *HostOffer) CheckCopy(contract *v1alpha1.Contract, bytes int64, stopFirs
 }
 
 // SoleOwnOffer returns the account's own offer if no other host may bid, and if none of its guests is about to make room.
-func (c *Client) SoleOwnOffer(ctx context.Context, bidders []string) *HostOffer {
+func SoleOwnOffer(ctx context.Context, c *client.Client, bidders []string) *HostOffer {
 	repo, err := c.DefaultRepo(ctx)
-	if err != nil || cmp.Or(strings.Join(bidders, ","), repo.Annotations[AnnotationBidders]) != repo.Status.DID {
+	if err != nil || cmp.Or(strings.Join(bidders, ","), repo.Annotations[client.AnnotationBidders]) != repo.Status.DID {
 		return nil
 	}
-	host, err := c.Host(ctx)
+	host, err := ReadHost(ctx, c)
 	if err != nil {
 		return nil
 	}
 	ending := false
-	err = c.Each(ctx, ComputeContracts, metav1.ListOptions{}, func(o runtime.Object) {
+	err = c.Each(ctx, client.ComputeContracts, metav1.ListOptions{}, func(o runtime.Object) {
 		cc := o.(*v1alpha1.ComputeContract)
 		ending = ending || compute.Departing(cc) && !cc.Status.Phase.Finished()
 	})

@@ -1,4 +1,4 @@
-package client
+package hostadmin
 
 import (
 	"encoding/json"

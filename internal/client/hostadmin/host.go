@@ -1,4 +1,4 @@
-package client
+package hostadmin
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -49,9 +50,9 @@ type HostProblem struct {
 	Message string `json:"message,omitempty"`
 }
 
-// Host reads the workspace's guests, kept disks and offers. The result contains no handles until
+// ReadHost reads the workspace's guests, kept disks and offers. The result contains no handles until
 // you call AddHandles.
-func (c *Client) Host(ctx context.Context) (*Host, error) {
+func ReadHost(ctx context.Context, c *client.Client) (*Host, error) {
 	offers, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
@@ -138,15 +139,15 @@ func (h *Host) KeepTenant(did string) {
 
 // AddHandles adds the tenants' handles that can be verified in time. It then sorts the guests by
 // tenant, and each tenant's guests by age.
-func (h *Host) AddHandles(ctx context.Context, ids *Identities) {
-	var items []handleHolder
+func (h *Host) AddHandles(ctx context.Context, ids *client.Identities) {
+	var items []client.HandleHolder
 	for i := range h.Guests {
 		items = append(items, &h.Guests[i])
 	}
 	for i := range h.KeptDisks {
 		items = append(items, &h.KeptDisks[i])
 	}
-	AddHandles(ctx, ids, items)
+	client.AddHandles(ctx, ids, items)
 	slices.SortFunc(h.Guests, func(a, b HostedGuest) int {
 		return cmp.Or(cmp.Compare(a.Account(), b.Account()), a.CreatedAt.Compare(b.CreatedAt.Time), cmp.Compare(a.Name, b.Name))
 	})

@@ -1,4 +1,4 @@
-package client
+package hostadmin
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -77,17 +78,17 @@ type Notice struct {
 }
 
 // Suspend sets a guest's suspension. A nil suspension resumes the guest.
-func (c *Client) Suspend(ctx context.Context, g *HostedGuest, s *v1alpha1.Suspension) error {
-	return c.patchGuest(ctx, g, "suspension", s)
+func Suspend(ctx context.Context, c *client.Client, g *HostedGuest, s *v1alpha1.Suspension) error {
+	return patchGuest(ctx, c, g, "suspension", s)
 }
 
 // Evict schedules the end of a rented guest. A nil notice cancels the eviction.
-func (c *Client) Evict(ctx context.Context, g *HostedGuest, n *Notice) error {
-	return c.patchGuest(ctx, g, "eviction", n)
+func Evict(ctx context.Context, c *client.Client, g *HostedGuest, n *Notice) error {
+	return patchGuest(ctx, c, g, "eviction", n)
 }
 
 // Drain closes an offer, and schedules the end of its guests. A nil notice cancels the drain.
-func (c *Client) Drain(ctx context.Context, o *HostOffer, n *Notice) error {
+func Drain(ctx context.Context, c *client.Client, o *HostOffer, n *Notice) error {
 	patch, err := specFieldPatch(o.object.UID, "drain", n)
 	if err == nil {
 		_, err = c.Hosting.ComputeOffers().Patch(ctx, o.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
@@ -95,7 +96,7 @@ func (c *Client) Drain(ctx context.Context, o *HostOffer, n *Notice) error {
 	return err
 }
 
-func (c *Client) patchGuest(ctx context.Context, g *HostedGuest, field string, value any) error {
+func patchGuest(ctx context.Context, c *client.Client, g *HostedGuest, field string, value any) error {
 	patch, err := specFieldPatch(g.object.UID, field, value)
 	if err == nil {
 		_, err = c.Hosting.ManagedDeployments().Patch(ctx, g.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})

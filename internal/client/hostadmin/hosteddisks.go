@@ -1,4 +1,4 @@
-package client
+package hostadmin
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -28,7 +29,7 @@ type HostedDisk struct {
 
 // HostedDisks returns the kept disks that the workspace's ComputeOffers list in their status.
 // Offers with the same provider list the same disks, but each disk is returned only once.
-func (c *Client) HostedDisks(ctx context.Context) ([]HostedDisk, error) {
+func HostedDisks(ctx context.Context, c *client.Client) ([]HostedDisk, error) {
 	offers, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
@@ -56,9 +57,9 @@ func isDisk(name string) func(HostedDisk) bool {
 
 // DeleteKeptDisk makes the hosting controller delete a disk, by annotating an offer. It then waits
 // until the disk is no longer listed.
-func (c *Client) DeleteKeptDisk(ctx context.Context, name string, timeout time.Duration) error {
+func DeleteKeptDisk(ctx context.Context, c *client.Client, name string, timeout time.Duration) error {
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		disks, err := c.HostedDisks(ctx)
+		disks, err := HostedDisks(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -84,8 +85,8 @@ func (c *Client) DeleteKeptDisk(ctx context.Context, name string, timeout time.D
 	}
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err = Poll(waiting, rebuildPollInterval, func(ctx context.Context) (bool, error) {
-		disks, err := c.HostedDisks(ctx)
+	err = client.Poll(waiting, rebuildPollInterval, func(ctx context.Context) (bool, error) {
+		disks, err := HostedDisks(ctx, c)
 		return !slices.ContainsFunc(disks, isDisk(name)), err
 	})
 	if err != nil {
@@ -94,4 +95,4 @@ func (c *Client) DeleteKeptDisk(ctx context.Context, name string, timeout time.D
 	return nil
 }
 
-func (d *HostedDisk) handleField() (did string, handle *string) { return d.Tenant, &d.Handle }
+func (d *HostedDisk) HandleField() (did string, handle *string) { return d.Tenant, &d.Handle }

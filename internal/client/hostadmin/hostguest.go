@@ -1,4 +1,4 @@
-package client
+package hostadmin
 
 import (
 	"cmp"
@@ -150,4 +150,4 @@ func keptSeconds(d *v1alpha1.ManagedDeployment, offer *v1alpha1.ComputeOffer) in
 	return ptr.Deref(cmp.Or(d.Spec.KeepSeconds, offer.Spec.KeepEndedSeconds), 0)
 }
 
-func (g *HostedGuest) handleField() (did string, handle *string) { return g.Tenant, &g.Handle }
+func (g *HostedGuest) HandleField() (did string, handle *string) { return g.Tenant, &g.Handle }
