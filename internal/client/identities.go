@@ -93,9 +93,9 @@ func (c *Identities) localPDSes(ctx context.Context) []*atproto.PDSIdentity {
 	return c.local
 }
 
-// resolveLocal looks up an account on the local PDSes, and returns the account's identity and the
+// ResolveLocal looks up an account on the local PDSes, and returns the account's identity and the
 // URL of its PDS. It returns nil if no local PDS has the account.
-func (c *Identities) resolveLocal(ctx context.Context, did string) (id *identity.Identity, pds string) {
+func (c *Identities) ResolveLocal(ctx context.Context, did string) (id *identity.Identity, pds string) {
 	for _, source := range c.localPDSes(ctx) {
 		if id, err := source.Resolve(ctx, did); err == nil {
 			return id, source.Host()
@@ -106,7 +106,7 @@ func (c *Identities) resolveLocal(ctx context.Context, did string) (id *identity
 
 // Resolve implements atproto.Identities.
 func (c *Identities) Resolve(ctx context.Context, did string) (*identity.Identity, error) {
-	if id, _ := c.resolveLocal(ctx, did); id != nil {
+	if id, _ := c.ResolveLocal(ctx, did); id != nil {
 		return id, nil
 	}
 	return c.DIDResolver.Resolve(ctx, did)

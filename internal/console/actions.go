@@ -8,6 +8,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestdata"
+	"socialweb.computer/infra-apiserver/internal/client/offerings"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -209,7 +210,7 @@ func (s *Server) backups(r *http.Request) (*Backups, error) {
 
 func (s *Server) offers(r *http.Request) (*Offers, error) {
 	ctx, o := r.Context(), &s.opts
-	var search client.OfferSearch
+	var search offerings.OfferSearch
 	if err := search.ReadCluster(ctx, o.Client, o.Contracts); client.IsRefused(err) {
 		warn(ctx, "the hosts that this workspace has used are not shown: "+err.Error())
 	} else if err != nil {
@@ -218,7 +219,7 @@ func (s *Server) offers(r *http.Request) (*Offers, error) {
 	var failure error
 	if o.Directory != "" && !search.IsPrivate() {
 		var more bool
-		if more, failure = search.Discover(ctx, o.Directory, client.DefaultDirectoryLimit); more {
+		if more, failure = search.Discover(ctx, o.Directory, offerings.DefaultDirectoryLimit); more {
 			warn(ctx, "the directory lists more hosts: to see them, run the command with --limit")
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/offerings"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
 	"socialweb.computer/infra-apiserver/internal/problem"
@@ -141,7 +142,7 @@ func (o *HostOffer) CheckCopy(contract *v1alpha1.Contract, bytes int64, stopFirs
 // SoleOwnOffer returns the account's own offer if no other host may bid, and if none of its guests is about to make room.
 func SoleOwnOffer(ctx context.Context, c *client.Client, bidders []string) *HostOffer {
 	repo, err := c.DefaultRepo(ctx)
-	if err != nil || cmp.Or(strings.Join(bidders, ","), repo.Annotations[client.AnnotationBidders]) != repo.Status.DID {
+	if err != nil || cmp.Or(strings.Join(bidders, ","), repo.Annotations[offerings.AnnotationBidders]) != repo.Status.DID {
 		return nil
 	}
 	host, err := ReadHost(ctx, c)

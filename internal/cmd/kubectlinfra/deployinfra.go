@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
+	"socialweb.computer/infra-apiserver/internal/client/offerings"
 	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/compose"
@@ -100,13 +101,13 @@ func (r *deployRun) checkHosts(ctx context.Context, contract *v1alpha1.Contract)
 	if err := hostadmin.CheckOwnRoom(ctx, r.client, contract, r.sourceBytes); err != nil {
 		return err
 	}
-	search := &client.OfferSearch{Known: contract.BidderDIDs}
+	search := &offerings.OfferSearch{Known: contract.BidderDIDs}
 	if search.ReadCluster(ctx, r.client, r.options.Contracts) != nil {
 		return nil //nolint:nilerr // an unsuitable guest also reports that it is
 	}
 	listed, _, err := search.Read(ctx, r.factory.clusterIdentities())
-	listed = slices.DeleteFunc(listed, func(l client.ListedOffer) bool { return l.Offer == nil })
-	if err != nil || len(listed) == 0 || slices.ContainsFunc(listed, func(l client.ListedOffer) bool { return !l.Offer.OnlyProcesses }) {
+	listed = slices.DeleteFunc(listed, func(l offerings.ListedOffer) bool { return l.Offer == nil })
+	if err != nil || len(listed) == 0 || slices.ContainsFunc(listed, func(l offerings.ListedOffer) bool { return !l.Offer.OnlyProcesses }) {
 		return nil //nolint:nilerr // as above
 	}
 	return fmt.Errorf("%s offers only local guests, which cannot run Docker: start a development server with --guests=container, "+

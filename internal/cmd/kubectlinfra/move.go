@@ -8,6 +8,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestdata"
+	"socialweb.computer/infra-apiserver/internal/client/offerings"
 )
 
 // newMove returns `kubectl infra move`.
@@ -70,7 +71,7 @@ func (f *factory) completeHosts(cmd *cobra.Command, _ []string, _ string) (dids 
 	defer cancel()
 	if c, err := f.client(); err == nil {
 		if contracts, err := f.contracts(c); err == nil {
-			dids, _ = c.Bidders(ctx, contracts) // Completion cannot report errors.
+			dids, _ = offerings.Bidders(ctx, c, contracts) // Completion cannot report errors.
 		}
 	}
 	return dids, cobra.ShellCompDirectiveNoFileComp

@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/offerings"
 )
 
 // offerSearch lists the offerings of several accounts.
 type offerSearch struct {
 	*factory
 	Streams
-	client.OfferSearch
+	offerings.OfferSearch
 	directory string
 	limit     int
 }
@@ -64,10 +64,10 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 			return o.show(cmd.Context())
 		},
 	}
-	cmd.Flags().StringVar(&o.directory, "directory", client.DefaultDirectory, "URL of the atproto relay that lists the accounts with an offering. "+
+	cmd.Flags().StringVar(&o.directory, "directory", offerings.DefaultDirectory, "URL of the atproto relay that lists the accounts with an offering. "+
 		"If empty, only the accounts that the cluster knows are listed. The default is not used if the cluster's accounts are all on "+
 		"the embedded PDS or at other private addresses.")
-	cmd.Flags().IntVar(&o.limit, "limit", client.DefaultDirectoryLimit, "Maximum number of accounts to take from --directory.")
+	cmd.Flags().IntVar(&o.limit, "limit", offerings.DefaultDirectoryLimit, "Maximum number of accounts to take from --directory.")
 	return cmd
 }
 
@@ -117,7 +117,7 @@ func (o *offerSearch) show(ctx context.Context) error {
 }
 
 // offerCells returns the table cells for an offer.
-func offerCells(o *client.Offer, now time.Time) []string {
+func offerCells(o *offerings.Offer, now time.Time) []string {
 	seen := none
 	if !o.RefreshedAt.IsZero() {
 		seen = agoCell(now, o.RefreshedAt)

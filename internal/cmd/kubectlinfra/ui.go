@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/offerings"
 	"socialweb.computer/infra-apiserver/internal/console"
 )
 
@@ -54,7 +55,7 @@ func newUI(f *factory, s Streams) *cobra.Command {
 
 func (f *factory) consoleOptions(cmd *cobra.Command, s Streams) (o console.Options, err error) {
 	o = console.Options{
-		Directory: client.DefaultDirectory, Clock: s.Clock, Program: "kubectl infra",
+		Directory: offerings.DefaultDirectory, Clock: s.Clock, Program: "kubectl infra",
 		Flags: repeatFlags(cmd.Flags(), append([]string{"contracts-kubeconfig", "plc-url"}, serverFlags...)...),
 	}
 	if s.WithoutKubectl {

@@ -18,6 +18,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/offerings"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/installation"
 )
@@ -124,9 +125,9 @@ func announceBidders(ctx context.Context, running installation.Running, request 
 	if err != nil {
 		return err
 	}
-	annotations := map[string]any{client.AnnotationBidders: nil}
+	annotations := map[string]any{offerings.AnnotationBidders: nil}
 	if request != nil {
-		annotations[client.AnnotationBidders] = strings.Join(request.Bidders, ",")
+		annotations[offerings.AnnotationBidders] = strings.Join(request.Bidders, ",")
 	}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 	if err != nil {

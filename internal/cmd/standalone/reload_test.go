@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/offerings"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
@@ -52,7 +53,7 @@ func TestOffersListsTheConfiguredBidders(t *testing.T) {
 	require.NoError(t, err)
 	await := func(want ...string) {
 		testwait.Until(t, "the bidders", func() error {
-			got, err := c.Bidders(t.Context(), c)
+			got, err := offerings.Bidders(t.Context(), c, c)
 			if err == nil && !slices.Equal(got, want) {
 				return fmt.Errorf("got %q, want %q", got, want)
 			}

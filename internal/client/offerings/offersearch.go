@@ -1,10 +1,12 @@
-package client
+package offerings
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 // DefaultDirectory is the atproto relay that lists the accounts with an offering record.
@@ -33,15 +35,15 @@ type ListedOffer struct {
 
 // ReadCluster reads the PDSes of the cluster's accounts. If no account is known yet, it also adds
 // the bidders that the cluster has dealt with.
-func (s *OfferSearch) ReadCluster(ctx context.Context, c, contracts *Client) (err error) {
+func (s *OfferSearch) ReadCluster(ctx context.Context, c, contracts *client.Client) (err error) {
 	if s.places, err = c.PDSes(ctx); err == nil && len(s.Known) == 0 {
-		s.Known, err = c.Bidders(ctx, contracts)
+		s.Known, err = Bidders(ctx, c, contracts)
 	}
 	return err
 }
 
 // IsPrivate reports whether the cluster's requests are out of reach for every public bidder.
-func (s *OfferSearch) IsPrivate() bool { return OnlyPrivate(s.places) }
+func (s *OfferSearch) IsPrivate() bool { return client.OnlyPrivate(s.places) }
 
 // Discover adds at most limit accounts from a directory. It reports whether the directory has more.
 func (s *OfferSearch) Discover(ctx context.Context, directory string, limit int) (more bool, err error) {
@@ -57,7 +59,7 @@ func (s *OfferSearch) Empty() bool { return len(s.Known)+len(s.found) == 0 }
 
 // Read reads the offerings. It skips and counts the directory's accounts that have no readable
 // offering. A known account that cannot be read causes a PDSError, but the other results are valid.
-func (s *OfferSearch) Read(ctx context.Context, ids *Identities) (listed []ListedOffer, skipped int, err error) {
+func (s *OfferSearch) Read(ctx context.Context, ids *client.Identities) (listed []ListedOffer, skipped int, err error) {
 	dids := slices.Concat(s.Known, s.found)
 	offers, errs := ReadOffers(ctx, ids, dids, s.places)
 	handles := ids.Handles(ctx, dids)
@@ -70,7 +72,7 @@ func (s *OfferSearch) Read(ctx context.Context, ids *Identities) (listed []Liste
 		}
 	}
 	if err := errors.Join(errs[:len(s.Known)]...); err != nil {
-		return listed, skipped, &PDSError{Err: err}
+		return listed, skipped, &client.PDSError{Err: err}
 	}
 	return listed, skipped, nil
 }

@@ -1,4 +1,4 @@
-package client
+package offerings
 
 import (
 	"cmp"
@@ -16,6 +16,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -56,7 +57,7 @@ type Offer struct {
 // ReadOffers reads the offerings of several accounts in parallel. It returns an offer and an error
 // for each DID. Both are nil if the account has no offering. The argument "known" maps DIDs to PDS
 // URLs. If an account is not in that map, the resolver finds its PDS.
-func ReadOffers(ctx context.Context, ids *Identities, dids []string, known map[string]string) ([]*Offer, []error) {
+func ReadOffers(ctx context.Context, ids *client.Identities, dids []string, known map[string]string) ([]*Offer, []error) {
 	offers, errs := make([]*Offer, len(dids)), make([]error, len(dids))
 	var readers errgroup.Group
 	readers.SetLimit(concurrentOffers)
@@ -66,9 +67,9 @@ func ReadOffers(ctx context.Context, ids *Identities, dids []string, known map[s
 			defer cancel()
 			pds := known[did]
 			if pds == "" {
-				_, pds = ids.resolveLocal(ctx, did)
+				_, pds = ids.ResolveLocal(ctx, did)
 			}
-			repo, err := OpenRepository(ctx, did, pds, ids.DIDResolver)
+			repo, err := client.OpenRepository(ctx, did, pds, ids.DIDResolver)
 			if err == nil {
 				offers[i], err = readOffer(ctx, repo)
 			}

@@ -1,4 +1,4 @@
-package client
+package offerings
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -26,7 +27,7 @@ const AnnotationBidders = "socialweb.computer/bidders"
 //   - the bidders that are listed in the cluster's contracts;
 //   - the bidders that have bid on those contracts;
 //   - the accounts of the cluster's own offers.
-func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, error) {
+func Bidders(ctx context.Context, c *client.Client, contracts *client.Client) ([]string, error) {
 	var out []string
 	add := func(dids ...string) {
 		for _, did := range dids {
@@ -35,7 +36,7 @@ func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, erro
 			}
 		}
 	}
-	for _, k := range []*Kind{Infras, EphemeralInfras} {
+	for _, k := range []*client.Kind{client.Infras, client.EphemeralInfras} {
 		if err := c.Each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) {
 			for _, contract := range view.AsDeployment(o).Spec.Contracts {
 				add(contract.BidderDIDs...)
@@ -44,7 +45,7 @@ func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, erro
 			return nil, err
 		}
 	}
-	err := contracts.Each(ctx, ComputeContracts, metav1.ListOptions{}, func(o runtime.Object) {
+	err := contracts.Each(ctx, client.ComputeContracts, metav1.ListOptions{}, func(o runtime.Object) {
 		cc := o.(*v1alpha1.ComputeContract)
 		add(append(slices.Clone(cc.Spec.BidderDIDs), cc.Status.Winner)...)
 		if a := cc.Status.Attempt; a != nil {
@@ -56,20 +57,20 @@ func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, erro
 	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) {
 		return nil, err
 	}
-	err = c.Each(ctx, AtprotoRepos, metav1.ListOptions{}, func(o runtime.Object) {
+	err = c.Each(ctx, client.AtprotoRepos, metav1.ListOptions{}, func(o runtime.Object) {
 		add(strings.Split(o.(*v1alpha1.AtprotoRepo).Annotations[AnnotationBidders], ",")...)
 	})
 	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, err
 	}
-	offers, err := c.offerAccounts(ctx)
+	offers, err := offerAccounts(ctx, c)
 	add(offers...)
 	slices.Sort(out)
 	return out, err
 }
 
 // offerAccounts returns the DIDs of the cluster's own ComputeOffers.
-func (c *Client) offerAccounts(ctx context.Context) ([]string, error) {
+func offerAccounts(ctx context.Context, c *client.Client) ([]string, error) {
 	list, err := c.Hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
 		return nil, nil
