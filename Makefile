@@ -534,9 +534,9 @@ verify-reference: build
 	done
 
 .PHONY: cross
-cross: ## Type-check the server, controller and plugin for macOS, the plugin for Windows, and all code and tests for arm64
+cross: ## Type-check all code and tests for macOS and for arm64, and the plugin for Windows
 	$(GO) build -o bin/typecheck ./hack/typecheck
-	GOOS=darwin GOARCH=arm64 bin/typecheck ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
+	GOOS=darwin GOARCH=arm64 bin/typecheck -tests ./...
 	GOOS=windows GOARCH=amd64 bin/typecheck ./cmd/kubectl-infra
 	GOOS=linux GOARCH=arm64 bin/typecheck -tests -tags e2e,helm,postgres,soak ./...
 

@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 tag=$1
 shift
 
-files=$(grep -rlx --include='*_test.go' --exclude-dir=node_modules "//go:build $tag" cmd internal pkg test) ||
+files=$(grep -rlxE --include='*_test.go' --exclude-dir=node_modules "//go:build (linux && )?$tag" cmd internal pkg test) ||
   { echo "no test file has the build tag $tag" >&2; exit 1; }
 
 declare -A tests

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command infra-container runs one system container. The container provider starts one process for each guest.
 package main
 

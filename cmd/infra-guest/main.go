@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command infra-guest is the guest agent. It serves SSH, applies user data and shuts the guest down.
 package main
 

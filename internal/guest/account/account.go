@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package account reads and edits the users and groups of a guest. It replaces os/user, which does
 // not report login shells and requires the C library to read a user's groups.
 package account

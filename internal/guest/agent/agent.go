@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package agent runs inside a guest for its whole lifetime. It serves logins, applies the requester's
 // configuration and shuts the guest down.
 package agent

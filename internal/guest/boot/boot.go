@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package boot boots a virtual machine from a kernel and an initrd. It initializes the persistent
 // disk with the contents of the initrd.
 package boot

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package clock corrects the system clock of a virtual machine that has lost time.
 //
 // The system clock stops while the machine is paused or its host sleeps, but the emulated hardware

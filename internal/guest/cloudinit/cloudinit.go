@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package cloudinit lets the image's cloud-init apply user data that arrives after the boot. The
 // package only writes and reads cloud-init's files, and starts no programs.
 //

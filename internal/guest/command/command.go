@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package command is the command line of infra-guest.
 package command
 

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package control implements the protocol between a guest's commands and the guest's agent. It uses
 // a socket that only root can open. The request and the response are JSON values. After the
 // response, the agent sends the requested data and closes the connection.

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package data implements the command infra-guest data, which backs up and restores a guest's
 // declared paths for the requester. Package wire describes the protocol.
 //

@@ -1,4 +1,4 @@
-//go:build postgres
+//go:build linux && postgres
 
 package data_test
 

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package disk copies a container image's file system to a disk, so that a guest's changes outlive its
 // container. It also extracts the disk from a virtual machine image.
 package disk

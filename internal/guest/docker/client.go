@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package docker calls the Docker daemon of a guest. Docker's own client would add OpenTelemetry to every guest.
 package docker
 

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package firewall keeps the agent's port open in the guest's packet filter. User data that enables
 // a firewall usually allows only port 22, and would otherwise lock out the owner and the requester.
 //

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package freeze stops a guest's processes, so that a backup can read files that do not change.
 //
 // A pause is short, and a watchdog process ends the pause if its caller dies. A fence lasts until

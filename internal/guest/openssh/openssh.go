@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package openssh passes the agent's SSH connections to the image's own sshd, so that sessions use PAM
 // and follow the system's sshd_config.
 //

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package owners translates between the IDs and the names of a guest's users and groups. A backup
 // records the names, because the same account can have another ID in the next guest.
 package owners

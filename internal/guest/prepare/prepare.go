@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package prepare runs the script of data.prepare, which installs software before a guest receives its data.
 //
 // [Begin] starts a detached process that calls [Run]. That process runs the script, and then stops the

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package runner reconciles a Compose project in its guest with the project's Secret.
 //
 // Each new Secret, each deploy and each start of Docker begins an attempt, which has three phases:

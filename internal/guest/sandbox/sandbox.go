@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package sandbox runs the agent in its own namespaces, without privileges on the host. The host's
 // programs are mounted read-only, all other files are in one directory, and the network is shared with
 // the host.

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package setup applies a user data plan. Completed steps other than bootcmd are never repeated, even
 // if the guest restarts.
 //

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package sshd is the guest's SSH server. It authenticates with authorized keys and supports shells,
 // commands, SFTP, and the forwarding of ports, Unix sockets and the SSH agent.
 package sshd

@@ -65,9 +65,10 @@ func (s *Spawner) Start(name, log, binary string, args []string) (*Process, erro
 	p := &Process{name: name, log: log, cmd: exec.Command(binary, args...), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = out, out
 	p.cmd.Dir = filepath.Dir(log)
+	p.cmd.SysProcAttr = Attributes()
 	// A separate process group keeps terminal signals away from the process, and allows killing its
 	// children with it.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	p.cmd.SysProcAttr.Setpgid = true
 	started := make(chan error)
 	s.work <- func() { started <- p.cmd.Start() }
 	if err := <-started; err != nil {

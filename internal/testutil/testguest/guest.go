@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -128,7 +129,7 @@ func (g *Guest) Start(t testing.TB) {
 func (g *Guest) Launch() error {
 	g.cmd = exec.Command(g.program, "sandbox", "--dir", g.Dir, "--listen", g.Address)
 	g.cmd.Stderr = &g.Log
-	g.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	g.cmd.SysProcAttr = testchild.Attributes()
 	if g.uid >= 0 {
 		g.cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(g.uid), Gid: uint32(g.uid)}
 	}

@@ -5,24 +5,11 @@ package testguest
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/guest/command"
 	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 )
-
-// names lists the command names under which infra-guest is invoked.
-var names = []string{"infra-guest", "poweroff", "halt", "shutdown", "reboot", "sudo", "su", "runuser", "cloud-init-per"}
-
-// RunAgent runs infra-guest and exits if the process was invoked under one of infra-guest's names.
-// Otherwise it does nothing.
-func RunAgent() {
-	if slices.Contains(names, filepath.Base(os.Args[0])) {
-		Exit(command.Run(os.Args, os.Stdin, os.Stdout, os.Stderr))
-	}
-}
 
 // Program is like Link, for a test that starts guests. It ends the test if the machine cannot run them.
 func Program(t testing.TB) string {

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package system implements infra-container, which boots a cloud image's systemd under crun. It
 // consists of three processes:
 //
