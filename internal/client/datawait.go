@@ -63,7 +63,8 @@ func (c *Client) FollowGuest(ctx context.Context, g DeclaredGuest, o *DataOption
 		if !now.Blocked || !last.Blocked {
 			since = time.Now()
 		}
-		if last = now; now.Blocked && time.Since(since) >= cmp.Or(now.patience, c.blockedTimeout, blockedTimeout) {
+		last = now
+		if now.Blocked && time.Since(since) >= cmp.Or(now.patience, c.blockedTimeout, blockedTimeout) {
 			return false, errors.New(now.Obstacle)
 		}
 		o.Report(now)
@@ -131,7 +132,8 @@ func (g DeclaredGuest) Unavailable(cc *v1alpha1.ComputeContract) error {
 func StartOf(cc *v1alpha1.ComputeContract) (Progress, error) {
 	conditions := cc.Status.Conditions
 	configured := meta.FindStatusCondition(conditions, v1alpha1.ConditionConfigured)
-	exists, lacksData := view.GuestExists(cc), cc.Spec.Data != nil && !compute.Claimed(cc)
+	exists := view.GuestExists(cc)
+	lacksData := cc.Spec.Data != nil && !compute.Claimed(cc)
 	transfer, transferring := TransferOf(cc)
 	switch failure := compute.DataFailure(conditions, v1alpha1.ConditionRestored); {
 	case configured != nil && configured.Status == metav1.ConditionFalse && cc.Status.HeldAt != nil:

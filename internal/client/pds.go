@@ -64,7 +64,8 @@ func OpenRepository(ctx context.Context, did, pds string, resolver *atproto.DIDR
 	if err != nil {
 		return nil, err
 	}
-	config.PDS, config.Keys = strings.TrimSuffix(id.PDSEndpoint(), "/"), atproto.NewKeys(resolver, nil)
+	config.PDS = strings.TrimSuffix(id.PDSEndpoint(), "/")
+	config.Keys = atproto.NewKeys(resolver, nil)
 	return atproto.NewClient(config)
 }
 

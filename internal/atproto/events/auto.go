@@ -75,7 +75,8 @@ func NewAuto(o AutoOptions) (*Auto, error) {
 	if err != nil {
 		return nil, fmt.Errorf("event source: %w", err)
 	}
-	if o.Stream = s; o.Client == nil || len(o.Collections) == 0 {
+	o.Stream = s
+	if o.Client == nil || len(o.Collections) == 0 {
 		return nil, errors.New("event source: AutoOptions.Client and AutoOptions.Collections are required")
 	}
 	return &Auto{o: o, hub: newHub(), allowance: allowance{bytes: maxAllowance, at: s.Clock.Now()}, active: map[string]time.Time{}}, nil
@@ -143,7 +144,8 @@ func (a *Auto) Run(ctx context.Context) error {
 	log := klog.FromContext(ctx).WithValues("pds", a.o.URL)
 	for a.stream(ctx); ctx.Err() == nil; a.stream(ctx) {
 		log.Info("The firehose is too busy or is blocked, polling instead", "jetstream", a.jetstream())
-		if a.poll(ctx); ctx.Err() == nil {
+		a.poll(ctx)
+		if ctx.Err() == nil {
 			log.Info("The firehose is quiet, reading it again")
 		}
 	}

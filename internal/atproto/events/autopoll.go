@@ -214,7 +214,8 @@ func (p *poller) pollOnce(ctx context.Context, client *atproto.Client, r *polled
 // delivers an event if the state has changed. It returns true if the repository is inactive or
 // missing.
 func (p *poller) reportAccount(r *polledRepo, err error) bool {
-	inactive, missing := errors.Is(err, atproto.ErrRepoInactive), errors.Is(err, atproto.ErrRepoNotFound)
+	inactive := errors.Is(err, atproto.ErrRepoInactive)
+	missing := errors.Is(err, atproto.ErrRepoNotFound)
 	switch {
 	case inactive && !r.inactive:
 		p.hub.deliver(Event{Kind: Account, DID: r.did, Status: "inactive"})

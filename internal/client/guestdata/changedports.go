@@ -18,7 +18,8 @@ func changedPorts(g client.DeclaredGuest, old, next *v1alpha1.ComputeContract) s
 	}
 	var changes []string
 	for _, port := range next.Spec.Ports {
-		was, is := endpointOf(old, port.Name), endpointOf(next, port.Name)
+		was := endpointOf(old, port.Name)
+		is := endpointOf(next, port.Name)
 		if was != "" && is != "" && was != is {
 			changes = append(changes, fmt.Sprintf("port %d is now at %s instead of %s", port.Port, is, was))
 		}

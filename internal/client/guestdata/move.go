@@ -256,7 +256,8 @@ func abortOf(p, before *client.GuestPair) (client.Progress, error) {
 // reverted returns the contract without the edits that require a new guest, and the names of the
 // fields that differ.
 func reverted(p *client.GuestPair) (c *v1alpha1.Contract, fields []string) {
-	c, old := p.Spec.DeepCopy(), compute.AsPrevious(p.Current, p.Spec)
+	c = p.Spec.DeepCopy()
+	old := compute.AsPrevious(p.Current, p.Spec)
 	fields = revertHosts(c, old)
 	if c.Data.RestoreKey() != "" && !hasApplied(p.Current, c.Data) {
 		revert(&fields, "data.from", &c.Data.From, "")

@@ -41,7 +41,8 @@ func Resized(g client.DeclaredGuest, size Size, warn func(string)) *v1alpha1.Con
 		warn(fmt.Sprintf("data.maxSize still limits the backups to %s; to raise it to twice the disk, run: kubectl infra resize %s --max-backup-size %s",
 			c.Data.MaxSize, g.Args(), units.Bytes(suitable)))
 	}
-	if old := ptr.Deref(c.Resources, v1alpha1.ComputeResources{}); size.changesGuest() {
+	old := ptr.Deref(c.Resources, v1alpha1.ComputeResources{})
+	if size.changesGuest() {
 		c.Resources = &v1alpha1.ComputeResources{CPU: cmp.Or(size.CPU, old.CPU), Memory: cmp.Or(size.Memory, old.Memory), Storage: cmp.Or(size.Storage, old.Storage)}
 	}
 	return c
@@ -66,7 +67,8 @@ func Resize(ctx context.Context, c *client.Client, g client.DeclaredGuest, size 
 	case keepsGuest:
 		return &client.DataResult{Deployment: g.Deployment, Completed: true}, nil
 	case p.Running() && p.Spec.Data != nil:
-		fate, err = "The guest loses all files outside "+paths(p)+".", checkHandover(p)
+		fate = "The guest loses all files outside " + paths(p) + "."
+		err = checkHandover(p)
 	}
 	if p.Running() {
 		if err := cmp.Or(err, requireReplace(p), checkOwnDisk(ctx, c, edited, dataToMove(p), o), checkStopFirst(p, o)); err != nil {

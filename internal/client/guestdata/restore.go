@@ -66,7 +66,8 @@ func FindBackup(ctx context.Context, c *client.Client, own client.DeclaredGuest,
 	if err != nil || r.None {
 		return r, err
 	}
-	if r.Source = own; r.Repository != "" {
+	r.Source = own
+	if r.Repository != "" {
 		if r.Source, err = backupSource(ctx, c, r, strings.Contains(text, "/")); err != nil {
 			return nil, err
 		}
@@ -183,9 +184,11 @@ func Restore(ctx context.Context, c *client.Client, g client.DeclaredGuest, from
 	if err := checkStopFirst(p, o); err != nil {
 		return nil, err
 	}
-	edited, started := p.Spec.DeepCopy(), restores(p, r)
+	edited := p.Spec.DeepCopy()
+	started := restores(p, r)
 	if !started {
-		edited.Data.From, edited.Data.RestoreToken = r.Value(), rand.Text()
+		edited.Data.From = r.Value()
+		edited.Data.RestoreToken = rand.Text()
 	}
 	if !started && p.Running() && compute.Claimed(p.Current) {
 		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {

@@ -70,7 +70,8 @@ func (s *steering) offer(p *client.GuestPair) client.Progress {
 		return client.Progress{Obstacle: obstacle}
 	}
 	ask := s.Ask
-	if s.Ask = nil; ask == nil || !ask("The host seems to have no room for a second guest. If you continue, "+stopFirstRisks+".") {
+	s.Ask = nil
+	if ask == nil || !ask("The host seems to have no room for a second guest. If you continue, "+stopFirstRisks+".") {
 		return client.Blocked(obstacle)
 	}
 	s.StopFirst, s.instructed = true, ""
@@ -131,7 +132,8 @@ func moveIsDue(p *client.GuestPair) bool {
 // returnToPrevious aborts a move whose old guest has ended first. It requests such a guest again, with
 // the data of its last backup.
 func returnToPrevious(ctx context.Context, c *client.Client, p *client.GuestPair, o *client.DataOptions) (*client.DataResult, error) {
-	previous, edited := p.Remembered().Previous, p.Spec.DeepCopy()
+	previous := p.Remembered().Previous
+	edited := p.Spec.DeepCopy()
 	fields := slices.Concat(revertHosts(edited, previous), revertGuest(edited, previous))
 	if edited.Data.From != previous.Backup { // Otherwise an earlier command has started this abort.
 		edited.Data.From, edited.Data.RestoreToken = previous.Backup, rand.Text()

@@ -154,7 +154,10 @@ func SoleOwnOffer(ctx context.Context, c *client.Client, bidders []string) *Host
 		cc := o.(*v1alpha1.ComputeContract)
 		ending = ending || compute.Departing(cc) && !cc.Status.Phase.Finished()
 	})
-	for i := 0; i < len(host.Offers) && err == nil && !ending; i++ {
+	if err != nil || ending {
+		return nil
+	}
+	for i := range host.Offers {
 		if o := &host.Offers[i]; o.Object().Spec.RepoRef.Name == repo.Name && len(host.GuestsOf(o)) == int(*o.Used.Guests) {
 			return o
 		}

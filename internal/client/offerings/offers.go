@@ -58,7 +58,8 @@ type Offer struct {
 // for each DID. Both are nil if the account has no offering. The argument "known" maps DIDs to PDS
 // URLs. If an account is not in that map, the resolver finds its PDS.
 func ReadOffers(ctx context.Context, ids *client.Identities, dids []string, known map[string]string) ([]*Offer, []error) {
-	offers, errs := make([]*Offer, len(dids)), make([]error, len(dids))
+	offers := make([]*Offer, len(dids))
+	errs := make([]error, len(dids))
 	var readers errgroup.Group
 	readers.SetLimit(concurrentOffers)
 	for i, did := range dids {

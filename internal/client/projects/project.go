@@ -98,9 +98,11 @@ func (p *Project) Has(data map[string][]byte) bool {
 
 // WriteProjectSecret saves the Secret's data. It fails if the Secret has changed since the project was read.
 func WriteProjectSecret(ctx context.Context, c *client.Client, p *Project, data map[string][]byte, serverDryRun bool) error {
-	secret, request := p.SecretWith(data), c.API.RESTClient().Post().AbsPath(secrets.SecretPath(p.SecretRef))
+	secret := p.SecretWith(data)
+	request := c.API.RESTClient().Post().AbsPath(secrets.SecretPath(p.SecretRef))
 	if p.Secret != nil {
-		secret.ObjectMeta, request = *p.Secret.ObjectMeta.DeepCopy(), c.API.RESTClient().Put().AbsPath(secrets.SecretPath(p.SecretRef), secret.Name)
+		secret.ObjectMeta = *p.Secret.ObjectMeta.DeepCopy()
+		request = c.API.RESTClient().Put().AbsPath(secrets.SecretPath(p.SecretRef), secret.Name)
 		secret.Labels[labelCredentials] = "true"
 	}
 	body, err := json.Marshal(secret)

@@ -132,7 +132,8 @@ func (u *ProjectUpdate) growFirst(ctx context.Context, wanted *v1alpha1.Contract
 		return nil //nolint:nilerr // the update reports it
 	}
 	state, err := u.unbuilt(ctx, g)
-	if u.Close(); err != nil {
+	u.Close()
+	if err != nil {
 		return err
 	}
 	o := *u.Options
@@ -149,7 +150,8 @@ func (u *ProjectUpdate) growFirst(ctx context.Context, wanted *v1alpha1.Contract
 
 // grows reports whether a size has more memory or storage. An amount that was left to the host counts as less.
 func grows(from, to *v1alpha1.ComputeResources) bool {
-	was, is := ptr.Deref(from, v1alpha1.ComputeResources{}), ptr.Deref(to, v1alpha1.ComputeResources{})
+	was := ptr.Deref(from, v1alpha1.ComputeResources{})
+	is := ptr.Deref(to, v1alpha1.ComputeResources{})
 	more := func(was, is *resource.Quantity) bool { return is != nil && (was == nil || is.Cmp(*was) > 0) }
 	return more(was.Memory, is.Memory) || more(was.Storage, is.Storage)
 }

@@ -20,7 +20,9 @@ import (
 // updateInPlace runs the rollout, and waits until the guest's status shows its result.
 func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.ComputeContract, wanted *v1alpha1.Contract) (*client.Deployment, error) {
 	p, r := &liveProject{ProjectUpdate: u, stored: *u.Project, guest: guest, paths: wanted.Data.Paths}, &u.Rollout
-	if r.Project, r.Wanted = p, project.SecretOf(u.Secret); u.Project.Secret != nil {
+	r.Project = p
+	r.Wanted = project.SecretOf(u.Secret)
+	if u.Project.Secret != nil {
 		p.deployed = u.Project.Secret.Data
 	}
 	r.Deployed = project.SecretOf(p.deployed)
@@ -127,7 +129,8 @@ func (p *liveProject) save(ctx context.Context, data map[string][]byte) error {
 	if err != nil {
 		return fmt.Errorf("the project's new directories cannot be added to its backups: %w", err)
 	}
-	if p.stored.Infra = d; p.stored.Has(data) {
+	p.stored.Infra = d
+	if p.stored.Has(data) {
 		return nil
 	}
 	return WriteProjectSecret(ctx, p.Client, &p.stored, data, false)

@@ -142,7 +142,8 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *client.Deployment) (_
 	u.report("Starting the project")
 	u.Rollout.Applied = true
 	_, err = u.ask(ctx, g, project.Request{Operation: project.Await, SecretID: u.secretID()})
-	if u.publish(ctx, g); err != nil {
+	u.publish(ctx, g)
+	if err != nil {
 		return nil, err
 	}
 	u.Close()

@@ -50,7 +50,8 @@ func openRunner(ctx context.Context, connect Connect, g client.GuestRef, version
 		if greeting, err = s.next(); err != nil {
 			break
 		}
-		if err = errNoRunner; greeting.Version != nil {
+		err = errNoRunner
+		if greeting.Version != nil {
 			if *greeting.Version >= version {
 				return s, nil
 			}

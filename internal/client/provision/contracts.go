@@ -158,7 +158,8 @@ func CheckRequestable(ctx context.Context, c *client.Client, d *client.Deploymen
 	ctx, cancel := context.WithTimeout(ctx, client.StageTimeout)
 	defer cancel()
 	for _, name := range contracts {
-		declared, ended := d.Declared(name), client.EndedError(d, name)
+		declared := d.Declared(name)
+		ended := client.EndedError(d, name)
 		if declared == nil || ended == nil || d.AwaitsGuest(name) {
 			continue
 		}

@@ -62,7 +62,8 @@ func PlanDeletions(ctx context.Context, c *client.Client, refs []client.Referenc
 		}
 		at := slices.IndexFunc(plan, func(x *Deletion) bool { return x.Deployment.Meta.UID == d.Meta.UID })
 		if at < 0 {
-			at, plan = len(plan), append(plan, &Deletion{Deployment: d})
+			at = len(plan)
+			plan = append(plan, &Deletion{Deployment: d})
 		}
 		for _, name := range contracts {
 			if !slices.Contains(plan[at].Contracts, name) {

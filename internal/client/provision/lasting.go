@@ -103,8 +103,11 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 		data.Paths = append(data.Paths, postgresConfig)
 	}
 	if o.From != nil {
-		data.From, data.RestoreToken = o.From.Value(), rand.Text()
-		if d, name := o.From.Source.Deployment, o.From.Source.Contract; d != nil && d.HasData(name) && d.Spec.BackupOf(name) != nil {
+		data.From = o.From.Value()
+		data.RestoreToken = rand.Text()
+		d := o.From.Source.Deployment
+		name := o.From.Source.Contract
+		if d != nil && d.HasData(name) && d.Spec.BackupOf(name) != nil {
 			binding.SecretRef = d.Spec.BackupOf(name).SecretRef
 			guestdata.RaiseLimit(data, d.Declared(name).Data.SizeLimit())
 			if len(data.Paths) == 0 {

@@ -68,9 +68,12 @@ func (l *Live) readAccount(ctx context.Context, f *recoverplan.Facts) error {
 	if err != nil && !client.IsNotServed(err) {
 		return err
 	}
-	for i := 0; err == nil && i < len(host.Offers); i++ {
-		if o := host.Offers[i].Object(); o.Spec.RepoRef.Name == repo.Name {
-			l.offer, f.Offer = &Offer{o, host.Offers[i].Used}, string(o.UID)
+	if err == nil {
+		for i := range host.Offers {
+			if o := host.Offers[i].Object(); o.Spec.RepoRef.Name == repo.Name {
+				l.offer = &Offer{o, host.Offers[i].Used}
+				f.Offer = string(o.UID)
+			}
 		}
 	}
 	held, err := hostadmin.HeldReceipts(ctx, repo.Status.DID, repo.Status.PDS)
@@ -121,7 +124,8 @@ func (l *Live) probe(ctx context.Context, f *recoverplan.Facts) error {
 			if failure, ok := errors.AsType[*remote.Error](err); ok && failure.Step != remote.StepGuest {
 				return failure // It says nothing about the guest.
 			}
-			if answers[i] = err == nil || errors.Is(err, guestclient.ErrLogin); err == nil {
+			answers[i] = err == nil || errors.Is(err, guestclient.ErrLogin)
+			if err == nil {
 				_ = conn.Close() // It has served its purpose.
 			}
 			return ctx.Err()

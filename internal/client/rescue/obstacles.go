@@ -43,7 +43,8 @@ func (p *Plan) checkSecrets(ctx context.Context) error {
 			continue
 		}
 		ref := recoverplan.WithNamespace(*item.Secret())
-		ref.Namespace, ref.Name = printable.Quote(ref.Namespace), printable.Quote(ref.Name)
+		ref.Namespace = printable.Quote(ref.Namespace)
+		ref.Name = printable.Quote(ref.Name)
 		if p.facts.SecretInBackup[item.Ref] {
 			switch err := p.rescue.Installation.CreateSecret(ctx, p.stored[item.Ref].secret, true); {
 			case client.IsOutage(err):
@@ -85,14 +86,17 @@ func (p *Plan) checkOffer(offer *Offer) {
 			excess = append(excess, exceeded...)
 			continue
 		}
-		if all = hostadmin.WithGuest(all, size); hostadmin.ExceededLimits("capacity", offer.Spec.Capacity, hostadmin.WithGuest(admitted, size)) == nil {
-			admitted, fitting = hostadmin.WithGuest(admitted, size), append(fitting, Name(item))
+		all = hostadmin.WithGuest(all, size)
+		if hostadmin.ExceededLimits("capacity", offer.Spec.Capacity, hostadmin.WithGuest(admitted, size)) == nil {
+			admitted = hostadmin.WithGuest(admitted, size)
+			fitting = append(fitting, Name(item))
 		}
 	}
 	if err := hostadmin.CheckDisk(offer.ComputeOffer, data...); err != nil && !p.rescue.IgnoreCapacity {
 		p.obstructf("%v\n  To recover only some guests, specify their names. If their files are sparse, add --ignore-capacity.", err)
 	}
-	if excess = append(excess, hostadmin.ExceededLimits("capacity", offer.Spec.Capacity, all)...); len(fitting) == guests || p.rescue.IgnoreCapacity {
+	excess = append(excess, hostadmin.ExceededLimits("capacity", offer.Spec.Capacity, all)...)
+	if len(fitting) == guests || p.rescue.IgnoreCapacity {
 		return
 	}
 	advice := hostadmin.CapacityAdvice(offer.ComputeOffer, all) + "\n  If other hosts will take some of the guests, add --ignore-capacity."

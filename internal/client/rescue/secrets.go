@@ -18,7 +18,8 @@ import (
 
 // compareSecret records whether the installation or the backup has the Secret of a contract.
 func (p *Plan) compareSecret(ctx context.Context, item *recoverplan.Item) error {
-	ref, secret := item.Secret(), cmp.Or(p.stored[item.Ref], &stored{}).secret
+	ref := item.Secret()
+	secret := cmp.Or(p.stored[item.Ref], &stored{}).secret
 	if ref == nil || !item.State.Recovered() {
 		return nil
 	}

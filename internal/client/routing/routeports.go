@@ -71,7 +71,8 @@ func portWarnings(ctx context.Context, dial guestclient.PortDialer, g client.Dec
 	defer cancel()
 	var closed []v1alpha1.Route
 	_ = client.Poll(ctx, client.ContractPollInterval, func(ctx context.Context) (bool, error) {
-		if routes = closedRoutes(ctx, dial, routes); ctx.Err() == nil {
+		routes = closedRoutes(ctx, dial, routes)
+		if ctx.Err() == nil {
 			closed = routes
 		}
 		return len(routes) == 0 || !g.Deployment.IsProject(), nil // A project's service may have just started.

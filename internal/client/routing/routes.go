@@ -278,7 +278,8 @@ func (r *Route) ValidLinks(now time.Time) []v1alpha1.RouteLink {
 // link and the URL that contains the token. An empty name selects a random name, and a link with a
 // lifetime of zero does not expire.
 func (r *Route) AddLink(name string, now time.Time, lifetime time.Duration) (link v1alpha1.RouteLink, url string, err error) {
-	link.Name, r.Links = cmp.Or(name, "link-"+utilrand.String(5)), r.ValidLinks(now)
+	link.Name = cmp.Or(name, "link-"+utilrand.String(5))
+	r.Links = r.ValidLinks(now)
 	switch {
 	case len(validation.IsDNS1123Label(link.Name)) > 0:
 		return link, "", fmt.Errorf("invalid link name %.100q: use at most 63 lower case letters, digits and '-', "+

@@ -66,7 +66,8 @@ func (a *Agreement) approval() v1alpha1.ContractApproval {
 	}
 	for _, r := range slices.Concat(d.Status.Requests, d.Status.Replacements) {
 		if r.Contract == a.Contract && r.UID != "" && !r.Superseded {
-			next.ConnectedGuests, next.SecretGuests = append(next.ConnectedGuests, r.UID), append(next.SecretGuests, r.UID)
+			next.ConnectedGuests = append(next.ConnectedGuests, r.UID)
+			next.SecretGuests = append(next.SecretGuests, r.UID)
 		}
 	}
 	return next

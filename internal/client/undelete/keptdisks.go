@@ -98,9 +98,16 @@ func (k *KeptDisk) LastUse(deployments []*client.Deployment) (name, contract str
 // disk of a contract, and not those that a resize or a restore has left.
 func (k *KeptDisk) LastUseAmong(disks []KeptDisk, deployments []*client.Deployment) (name, contract string, known bool) {
 	name, contract, known = k.LastUse(deployments)
-	for i := 0; i < len(disks) && !known && k.Subject != nil; i++ {
-		if disks[i].For(k.Subject.Record, k.Subject.Contract) {
-			name, contract, known = disks[i].LastUse(deployments)
+	if known || k.Subject == nil {
+		return name, contract, known
+	}
+	for i := range disks {
+		if !disks[i].For(k.Subject.Record, k.Subject.Contract) {
+			continue
+		}
+		name, contract, known = disks[i].LastUse(deployments)
+		if known {
+			break
 		}
 	}
 	return name, contract, known

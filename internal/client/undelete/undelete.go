@@ -71,7 +71,8 @@ func Run(ctx context.Context, c *client.Client, o Options) (t client.Target, con
 	}
 	for _, o.Award = range u.siblings {
 		_, more, failed := Run(ctx, c, o)
-		contracts, err = append(contracts, more...), errors.Join(err, failed)
+		contracts = append(contracts, more...)
+		err = errors.Join(err, failed)
 	}
 	return u.Target, contracts, err
 }

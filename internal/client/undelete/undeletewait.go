@@ -62,7 +62,9 @@ func (u *undeletion) settleOwner(ctx context.Context) error {
 		return nil
 	}
 	owner, other := metav1.GetControllerOf(cc), *u
-	if other.Target, other.Contract = (client.Target{Kind: client.Infras, Name: owner.Name}), cc.Labels[v1alpha1.LabelContract]; owner.Kind == client.EphemeralInfras.Name {
+	other.Target = client.Target{Kind: client.Infras, Name: owner.Name}
+	other.Contract = cc.Labels[v1alpha1.LabelContract]
+	if owner.Kind == client.EphemeralInfras.Name {
 		other.Target.Kind = client.EphemeralInfras
 	}
 	_, err = other.settled(ctx)
@@ -72,7 +74,8 @@ func (u *undeletion) settleOwner(ctx context.Context) error {
 // ending reports whether a deployment may be about to end a guest of the contract.
 func (u *undeletion) ending(d *client.Deployment) bool {
 	ends := func(r v1alpha1.ContractRequest) bool {
-		i, phase := slices.Index(d.ContractNames(), r.Contract), d.PhaseOf(r.Contract)
+		i := slices.Index(d.ContractNames(), r.Contract)
+		phase := d.PhaseOf(r.Contract)
 		unwanted := i < 0 || d.Spec.Contracts[i].State != v1alpha1.ContractRequested
 		return (u.Contract == "" || u.Contract == r.Contract) && (r.Superseded || phase == v1alpha1.ContractPhaseReleasing || unwanted && !view.IsFinal(phase))
 	}

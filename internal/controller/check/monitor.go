@@ -129,7 +129,8 @@ func (m *monitor) start(ctx context.Context, startingSince time.Time) {
 		running.Wait()
 		release()
 	}
-	m.checks, m.ports = make([]Result, len(m.plan.checks)), make([]Result, len(m.plan.ports))
+	m.checks = make([]Result, len(m.plan.checks))
+	m.ports = make([]Result, len(m.plan.ports))
 	for i := range m.plan.checks {
 		running.Go(func() { m.runCheck(ctx, i, startingSince) })
 	}

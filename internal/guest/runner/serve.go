@@ -107,7 +107,8 @@ func (r *Runner) reconcileOnce(ctx context.Context, in *inbox, log io.Writer) ti
 func (r *Runner) watchDocker(ctx context.Context, in *inbox) {
 	for ctx.Err() == nil {
 		_ = r.docker.Events(ctx, func(e docker.Event) { // reconcile reports that Docker is down.
-			if r.noteChange(true); e.Action == docker.EventStop || e.Action == docker.EventDie {
+			r.noteChange(true)
+			if e.Action == docker.EventStop || e.Action == docker.EventDie {
 				in.mu.Lock()
 				in.exits = append(in.exits, e)
 				in.mu.Unlock()

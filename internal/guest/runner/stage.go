@@ -257,7 +257,8 @@ func (r *Runner) hasData(v *revision, place dataPlace, volumes []docker.Volume) 
 		}
 	}
 	for _, u := range v.uploads {
-		if record := r.uploadRecord(u); project.Root+"/"+u.path == dir {
+		record := r.uploadRecord(u)
+		if project.Root+"/"+u.path == dir {
 			now, err := fingerprint(r.path(project.Root), v, u, v.isMountPoint)
 			return err != nil || now != record.fingerprint && now != project.Digest(nil)
 		}

@@ -231,7 +231,8 @@ func (s *session) receiveContents(ctx context.Context, t *transfer) error {
 		return err
 	}
 	defer input.Close()
-	dir, contents := s.spool(t.Key(), contentsDir), tar.NewReader(input)
+	dir := s.spool(t.Key(), contentsDir)
+	contents := tar.NewReader(input)
 	for {
 		header, err := contents.Next()
 		if errors.Is(err, io.EOF) {

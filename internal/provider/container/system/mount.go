@@ -56,7 +56,8 @@ func attach(disk *os.File) (*os.File, error) {
 		if err == nil {
 			return device, nil
 		}
-		if _ = device.Close(); !errors.Is(err, unix.EBUSY) { // EBUSY means that another process was faster.
+		_ = device.Close()
+		if !errors.Is(err, unix.EBUSY) { // EBUSY means that another process was faster.
 			return nil, fmt.Errorf("%s: %w", device.Name(), err)
 		}
 	}
