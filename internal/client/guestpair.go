@@ -41,7 +41,7 @@ func (c *Client) Pair(ctx context.Context, g DeclaredGuest) (p *GuestPair, err e
 	return p, err
 }
 
-// DeclaredPair is like pair, but fails if the deployment does not declare the contract.
+// DeclaredPair is like Pair, but fails if the deployment does not declare the contract.
 func (c *Client) DeclaredPair(ctx context.Context, g DeclaredGuest) (*GuestPair, error) {
 	if g.Deployment.Declared(g.Contract) == nil {
 		return nil, NoSuchContract(g.Deployment, fmt.Sprintf("%q", g.Contract))

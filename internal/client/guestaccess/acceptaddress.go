@@ -19,7 +19,7 @@ import (
 const addressTimeout = time.Minute
 
 // AcceptAddress makes the requester use the address that a guest's host now publishes, and returns the
-// SSH endpoint. The receiver must be the client that serves ComputeContracts.
+// SSH endpoint. The client must serve the ComputeContracts.
 func AcceptAddress(ctx context.Context, c *client.Client, g client.GuestRef) (endpoint string, changed bool, err error) {
 	name, err := g.ComputeContractName()
 	if err != nil {

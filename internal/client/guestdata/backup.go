@@ -29,7 +29,7 @@ type BackupList struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Backups lists the backups of a contract. The receiver must be the client that serves ComputeContracts.
+// Backups lists the backups of a contract. The client must serve the ComputeContracts.
 func Backups(ctx context.Context, c *client.Client, g client.DeclaredGuest) (*BackupList, error) {
 	p, err := c.DeclaredPair(ctx, g)
 	if err != nil {

@@ -67,7 +67,7 @@ func storedRepositories(ctx context.Context, c *client.Client, q recovery.Backup
 }
 
 // FindRepository searches the storage for the repository of a deleted contract. The query may omit the
-// contract if the Infra had only one. The receiver must be the client that serves ComputeContracts.
+// contract if the Infra had only one. The client must serve the ComputeContracts.
 func FindRepository(ctx context.Context, c *client.Client, q recovery.BackupQuery) (BackupRepository, error) {
 	found, err := storedRepositories(ctx, c, recovery.BackupQuery{Name: q.Name, Secret: q.Secret})
 	maps.DeleteFunc(found, func(_ string, r BackupRepository) bool { return q.Contract != "" && r.Contract != q.Contract })
@@ -84,7 +84,7 @@ func FindRepository(ctx context.Context, c *client.Client, q recovery.BackupQuer
 }
 
 // StoredBackups lists a repository. If the storage cannot be read, it falls back to the status of a
-// declared contract, and says so. The receiver must be the client that serves ComputeContracts.
+// declared contract, and says so. The client must serve the ComputeContracts.
 func StoredBackups(ctx context.Context, c *client.Client, r BackupRepository) (*BackupList, error) {
 	answer, unread := c.Recovery().QueryBackups(ctx, r.BackupQuery)
 	list := &BackupList{Repository: r.String(), Items: append([]v1alpha1.Backup{}, answer.Backups...)}
@@ -110,8 +110,7 @@ func StoredBackups(ctx context.Context, c *client.Client, r BackupRepository) (*
 	return list, nil
 }
 
-// RepositoryAccess returns the one default password that opens a repository. The receiver must be the
-// client that serves ComputeContracts.
+// RepositoryAccess returns the one default password that opens a repository. The client must serve the ComputeContracts.
 func RepositoryAccess(ctx context.Context, c *client.Client, r BackupRepository) (*BackupAccess, error) {
 	if r.Secret.Name != "" {
 		return nil, fmt.Errorf("the repository %s does not use the default password: read the key password of the Secret %s", r, r.Secret.Name)

@@ -28,7 +28,7 @@ var systemMounts = []string{
 }
 
 // WarnOfUnsavedMounts names the mounts of a Compose project whose files end with the guests of the given contracts.
-// It never fails, because a broken guest must remain replaceable. The receiver must serve the ComputeContracts.
+// It never fails, because a broken guest must remain replaceable. The client must serve the ComputeContracts.
 func WarnOfUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string, warn func(string)) {
 	if !d.IsProject() || !d.HasData(client.GuestContract) || !slices.Contains(contracts, client.GuestContract) {
 		return

@@ -99,10 +99,10 @@ func (p *Project) Has(data map[string][]byte) bool {
 // WriteProjectSecret saves the Secret's data. It fails if the Secret has changed since the project was read.
 func WriteProjectSecret(ctx context.Context, c *client.Client, p *Project, data map[string][]byte, serverDryRun bool) error {
 	secret := p.SecretWith(data)
-	request := c.API.RESTClient().Post().AbsPath(secrets.SecretPath(p.SecretRef))
+	request := c.API.RESTClient().Post().AbsPath(secrets.Path(p.SecretRef))
 	if p.Secret != nil {
 		secret.ObjectMeta = *p.Secret.ObjectMeta.DeepCopy()
-		request = c.API.RESTClient().Put().AbsPath(secrets.SecretPath(p.SecretRef), secret.Name)
+		request = c.API.RESTClient().Put().AbsPath(secrets.Path(p.SecretRef), secret.Name)
 		secret.Labels[labelCredentials] = "true"
 	}
 	body, err := json.Marshal(secret)

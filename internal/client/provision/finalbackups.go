@@ -16,7 +16,7 @@ import (
 
 // SkipFinalBackups marks the guests of contracts, so that they end without a final backup. Call it
 // before the change that ends the guests. If that change fails, call the returned function, which
-// removes the marks. The receiver must be the client that serves ComputeContracts.
+// removes the marks. The client must serve the ComputeContracts.
 func SkipFinalBackups(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) (undo func() error, err error) {
 	var marked []*v1alpha1.ComputeContract
 	o := &client.DataOptions{Contracts: c}

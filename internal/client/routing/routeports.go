@@ -22,8 +22,7 @@ const routePortTimeout = 5 * time.Second
 // inspectionTimeout limits the login to the guest and all checks of its ports.
 const inspectionTimeout = 20 * time.Second
 
-// PortWarnings returns a warning for each of the routes at whose port nothing listens. The receiver must be the client
-// that serves ComputeContracts. It ignores a guest that it cannot reach, because the controller also watches these ports.
+// PortWarnings returns a warning for each of the routes at whose port nothing listens. The client must serve the ComputeContracts. It ignores a guest that it cannot reach, because the controller also watches these ports.
 func PortWarnings(ctx context.Context, c *client.Client, g client.DeclaredGuest, routes ...v1alpha1.Route) (warnings []string) {
 	routes = slices.DeleteFunc(slices.Clone(routes), func(r v1alpha1.Route) bool { return r.Contract != g.Contract })
 	if len(routes) > 0 {

@@ -31,8 +31,7 @@ type Agreement struct {
 	Connections []v1alpha1.Connection
 }
 
-// ReadAgreement returns what the user can approve for a contract. The receiver must be the client that
-// serves ComputeContracts.
+// ReadAgreement returns what the user can approve for a contract. The client must serve the ComputeContracts.
 func ReadAgreement(ctx context.Context, c *client.Client, g client.DeclaredGuest) (*Agreement, error) {
 	d := g.Deployment
 	a := &Agreement{DeclaredGuest: g, Declared: d.Declared(g.Contract), Backup: d.Spec.BackupOf(g.Contract)}

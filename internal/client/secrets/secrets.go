@@ -15,13 +15,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-func SecretPath(ref v1alpha1.SecretReference) string {
+func Path(ref v1alpha1.SecretReference) string {
 	return "/api/v1/namespaces/" + cmp.Or(ref.Namespace, metav1.NamespaceDefault) + "/secrets"
 }
 
 // Read returns nil if the Secret does not exist.
 func Read(ctx context.Context, c *client.Client, ref v1alpha1.SecretReference) (secret *corev1.Secret, _ error) {
-	result := c.API.RESTClient().Get().AbsPath(SecretPath(ref), ref.Name).Do(ctx)
+	result := c.API.RESTClient().Get().AbsPath(Path(ref), ref.Name).Do(ctx)
 	if err := result.Error(); apierrors.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
@@ -38,7 +38,7 @@ func Create(ctx context.Context, c *client.Client, secret *corev1.Secret, dryRun
 	if err != nil {
 		return err
 	}
-	request := c.API.RESTClient().Post().AbsPath(SecretPath(v1alpha1.SecretReference{Namespace: secret.Namespace}))
+	request := c.API.RESTClient().Post().AbsPath(Path(v1alpha1.SecretReference{Namespace: secret.Namespace}))
 	if dryRun {
 		request.Param("dryRun", metav1.DryRunAll)
 	}
