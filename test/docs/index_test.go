@@ -9,7 +9,7 @@ import (
 )
 
 // indexRow matches a directory and its targets in test/README.md.
-var indexRow = regexp.MustCompile(`(?m)^\| \[(\w+)\].*\|([^|]*)\|[^|]*\|$`)
+var indexRow = regexp.MustCompile(`(?m)^\| \[([a-z0-9]+)\].*\|([^|]*)\|[^|]*\|$`)
 
 func TestTheIndexListsEachDirectoryWithExistingTargets(t *testing.T) {
 	t.Parallel()
