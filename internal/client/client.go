@@ -30,7 +30,8 @@ import (
 // Client calls the API of one workspace.
 type Client struct {
 	// API is the typed client for socialweb.computer.
-	API     typed.SocialwebV1alpha1Interface
+	API typed.SocialwebV1alpha1Interface
+	// Hosting is the typed client for hosting.socialweb.computer.
 	Hosting hosting.HostingV1alpha1Interface
 	// DialGuest opens the connections to guests. If it is nil, they start at this computer.
 	DialGuest Dialer
@@ -124,6 +125,7 @@ func (c *Client) Deployment(ctx context.Context, t Target) (*Deployment, error) 
 	return view.AsDeployment(obj), nil
 }
 
+// Repo reads an AtprotoRepo.
 func (c *Client) Repo(ctx context.Context, name string) (*v1alpha1.AtprotoRepo, error) {
 	return c.API.AtprotoRepos().Get(ctx, name, metav1.GetOptions{})
 }

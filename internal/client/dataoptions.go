@@ -32,6 +32,7 @@ type DataOptions struct {
 	Ask func(consequences string) bool
 }
 
+// IsDryRun reports whether the operation must change nothing.
 func (o *DataOptions) IsDryRun() bool { return o.DryRun == "client" || o.DryRun == "server" }
 
 // ConfirmChange calls Confirm unless the operation is a dry run.

@@ -41,7 +41,7 @@ func Poll(ctx context.Context, interval time.Duration, done wait.ConditionWithCo
 }
 
 // FollowGuest polls a contract and its ComputeContracts until the operation is complete or has failed.
-// The function "check" describes the operation's progress. follow returns the last state that it read.
+// The function "check" describes the operation's progress. FollowGuest returns the last state that it read.
 func (c *Client) FollowGuest(ctx context.Context, g DeclaredGuest, o *DataOptions, check func(*GuestPair) (Progress, error)) (p *GuestPair, err error) {
 	var last Progress
 	var since time.Time

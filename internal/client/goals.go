@@ -11,6 +11,7 @@ import (
 
 // Goal is a state of a deployment that a caller can wait for.
 type Goal struct {
+	// Deleted is true if the goal is the end of the deployment or of its contract.
 	Deleted bool
 	// Contract is the name of the contract that must reach the goal's phase or be deleted. If it is
 	// empty, the goal applies to the deployment itself.

@@ -83,8 +83,10 @@ func (g DeclaredGuest) ComputeContractName() (string, error) {
 	return computeContract(g.Deployment, g.Contract)
 }
 
+// EndedError implements GuestRef.
 func (g DeclaredGuest) EndedError() error { return EndedError(g.Deployment, g.Contract) }
 
+// WaitAdvice implements GuestRef.
 func (g DeclaredGuest) WaitAdvice() string {
 	return fmt.Sprintf("kubectl infra wait %s --for=contract/%s=Deployed", g.Deployment.Arg(), g.Contract)
 }
@@ -93,6 +95,7 @@ func (g DeclaredGuest) WaitAdvice() string {
 // has no effect at that point.
 const RerunAdvice = "delete the EphemeralInfra, and create it again"
 
+// ReplaceAdvice implements GuestRef.
 func (g DeclaredGuest) ReplaceAdvice() string {
 	if view.HasEnded(g.Deployment) {
 		return RerunAdvice
@@ -111,6 +114,7 @@ func (g DirectGuest) String() string {
 // ComputeContractName implements GuestRef.
 func (g DirectGuest) ComputeContractName() (string, error) { return g.ComputeContract.Name, nil }
 
+// EndedError implements GuestRef.
 func (g DirectGuest) EndedError() error {
 	s := &g.ComputeContract.Status
 	if !s.Phase.Finished() {
@@ -123,10 +127,12 @@ func (g DirectGuest) EndedError() error {
 	return fmt.Errorf("%s is %s; to get another guest: %s", g, state, g.ReplaceAdvice())
 }
 
+// WaitAdvice implements GuestRef.
 func (g DirectGuest) WaitAdvice() string {
 	return fmt.Sprintf("kubectl wait computecontract/%s --for=jsonpath={.status.phase}=Held", g.ComputeContract.Name)
 }
 
+// ReplaceAdvice implements GuestRef.
 func (g DirectGuest) ReplaceAdvice() string {
 	if owner := v1alpha1.ControllerOf(g.ComputeContract); owner != nil {
 		return fmt.Sprintf("kubectl infra stage %s/%s %s, then request it", strings.ToLower(owner.Kind), owner.Name, g.ComputeContract.Labels[v1alpha1.LabelContract])

@@ -15,7 +15,7 @@ type GuestPair struct {
 	DeclaredGuest
 	// Spec is nil if the deployment does not declare the contract.
 	Spec *v1alpha1.Contract
-	// Current is nil if the contract has no ComputeContract. next is nil unless a move is in progress.
+	// Current is nil if the contract has no ComputeContract. Next is nil unless a move is in progress.
 	Current, Next *v1alpha1.ComputeContract
 }
 

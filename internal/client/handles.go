@@ -8,6 +8,7 @@ type HandleHolder interface {
 	HandleField() (did string, handle *string)
 }
 
+// HandleField implements HandleHolder.
 func (g *GuestSummary) HandleField() (did string, handle *string) { return g.Host, &g.HostHandle }
 
 // AddHandles sets the handle of each item's account, if that handle can be verified in time.

@@ -27,11 +27,13 @@ func (e *uncheckedError) Error() string {
 
 func (e *uncheckedError) Unwrap() error { return e.absent }
 
+// IsUnchecked reports whether an absent name could still belong to an EphemeralInfra that the user may not read.
 func IsUnchecked(err error) bool {
 	_, unchecked := errors.AsType[*uncheckedError](err)
 	return unchecked
 }
 
+// IsMistyped reports whether an absent deployment's name could be a misspelled type.
 func IsMistyped(err error) bool {
 	absent, ok := errors.AsType[*absentError](err)
 	return ok && absent.mistyped

@@ -22,7 +22,7 @@ type Progress struct {
 	Obstacle string
 	// Bytes and TotalBytes measure a transfer of data. TotalBytes is zero if it is unknown.
 	Bytes, TotalBytes int64
-	// Blocked is true if the obstacle requires the user's action.
+	// Ready is true if the wait is over. Blocked is true if the obstacle requires the user's action.
 	Ready, Blocked bool
 	// patience replaces blockedTimeout for an obstacle that can end by itself.
 	patience time.Duration

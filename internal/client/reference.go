@@ -53,6 +53,7 @@ func ParseReference(arg string, defaultKind *Kind, allowed ...*Kind) (Reference,
 // that name, the user may have meant TYPE/NAME and misspelled the type.
 func (r Reference) MayBeMistyped() bool { return !r.Typed && r.Contract != "" }
 
+// ListAdvice is the remedy for a name that does not exist.
 const ListAdvice = "to see the names of your guests, run kubectl infra list"
 
 // Find reads the deployment that a reference names. It tries the EphemeralInfra only after the

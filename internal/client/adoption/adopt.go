@@ -33,7 +33,7 @@ type AdoptOptions struct {
 
 // Adopt binds an orphan to a contract, and sets the contract's state to Requested. The argument
 // "contracts" is the client for the cluster that serves ComputeContracts.
-func Adopt(ctx context.Context, c *client.Client, contracts *client.Client, t client.Target, contract string, o AdoptOptions) error {
+func Adopt(ctx context.Context, c, contracts *client.Client, t client.Target, contract string, o AdoptOptions) error {
 	d, err := c.Deployment(ctx, t)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func Adopt(ctx context.Context, c *client.Client, contracts *client.Client, t cl
 }
 
 // withdrawForOrphan stages a contract whose request only waits because its backups name an orphan.
-func withdrawForOrphan(ctx context.Context, c *client.Client, contracts *client.Client, g client.DeclaredGuest) (bool, error) {
+func withdrawForOrphan(ctx context.Context, c, contracts *client.Client, g client.DeclaredGuest) (bool, error) {
 	p, err := contracts.Pair(ctx, g)
 	if err != nil || p.Current == nil {
 		return false, err

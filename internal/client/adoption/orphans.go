@@ -21,7 +21,7 @@ type UnmanagedGuest struct {
 // UnmanagedGuests returns the guests that have an award but no ComputeContract. It reads the awards
 // of every account for which the workspace has credentials. The last argument is the client for the
 // cluster that serves ComputeContracts.
-func UnmanagedGuests(ctx context.Context, c *client.Client, server *client.Client) ([]UnmanagedGuest, error) {
+func UnmanagedGuests(ctx context.Context, c, server *client.Client) ([]UnmanagedGuest, error) {
 	repos, err := c.OwnRepos(ctx)
 	if err != nil {
 		return nil, err

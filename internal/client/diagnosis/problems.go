@@ -26,7 +26,7 @@ import (
 
 // ReadWorkspace reads a workspace from the server's cache, so that an outage of a PDS hides nothing. The
 // second client is for the cluster that serves ComputeContracts.
-func ReadWorkspace(ctx context.Context, c *client.Client, contracts *client.Client) *problem.Workspace {
+func ReadWorkspace(ctx context.Context, c, contracts *client.Client) *problem.Workspace {
 	w := problem.NewWorkspace()
 	for _, k := range slices.Concat([]*client.Kind{client.AtprotoRepos}, problem.RentingKinds, problem.HostingKinds) {
 		source := c

@@ -20,7 +20,7 @@ func preparing(cc *v1alpha1.ComputeContract) bool {
 // PreparingGuest returns the guest whose log so far contains only the output of data.prepare, or nil.
 // During a move, that is the new guest. If wait is true, it first waits for a requested guest that has such
 // a script, and calls waiting. The argument contracts is the client that serves ComputeContracts.
-func PreparingGuest(ctx context.Context, c *client.Client, contracts *client.Client, ref client.GuestRef, wait bool, waiting func(client.DeclaredGuest)) (found *v1alpha1.ComputeContract, err error) {
+func PreparingGuest(ctx context.Context, c, contracts *client.Client, ref client.GuestRef, wait bool, waiting func(client.DeclaredGuest)) (found *v1alpha1.ComputeContract, err error) {
 	switch g := ref.(type) {
 	case client.DirectGuest:
 		if preparing(g.ComputeContract) {

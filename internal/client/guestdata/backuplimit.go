@@ -25,6 +25,7 @@ func limitFollowsDisk(c *v1alpha1.Contract) bool {
 	return c.Data.MaxSize == nil || limit > v1alpha1.DefaultBackupMaxSize && limit == LimitForDisk(c.Resources)
 }
 
+// RaiseLimit sets data.maxSize to a number of bytes, unless it already allows that much.
 func RaiseLimit(data *v1alpha1.ContractData, bytes int64) {
 	if bytes > data.SizeLimit() {
 		data.MaxSize = units.Bytes(bytes)

@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// RepositoryOf is the repository of a contract that exists or that was deleted.
+// BackupRepository is the repository of a contract that exists or that was deleted.
 type BackupRepository struct {
 	recovery.BackupQuery
 	// Guest is the zero value if no Infra declares the contract.
@@ -37,7 +37,7 @@ func RepositoryOf(g client.DeclaredGuest) BackupRepository {
 
 // BackupRepositories lists the repositories in the location of a Secret. For the zero Secret, it lists
 // those in the default location, and those that Infras or their tombstones name.
-func BackupRepositories(ctx context.Context, c *client.Client, contracts *client.Client, secret v1alpha1.SecretReference) ([]BackupRepository, error) {
+func BackupRepositories(ctx context.Context, c, contracts *client.Client, secret v1alpha1.SecretReference) ([]BackupRepository, error) {
 	found, err := storedRepositories(ctx, contracts, recovery.BackupQuery{Secret: secret})
 	if err != nil {
 		return nil, err

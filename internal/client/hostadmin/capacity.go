@@ -129,6 +129,7 @@ func CheckDisk(o *hostingv1.ComputeOffer, data ...int64) error {
 		units.FormatSize(needed), units.FormatSize(free))
 }
 
+// CheckCopy returns an error if the host's disk has no room for a second copy of a contract's data during a move.
 func (o *HostOffer) CheckCopy(contract *v1alpha1.Contract, bytes int64, stopFirst bool) error {
 	size := guestsize.Effective(o.object.Spec.Provider, guestsize.Size(ptr.Deref(contract.Resources, v1alpha1.ComputeResources{})))
 	oldDiskGivesWay := stopFirst && len(excesses(o.object.Spec.Capacity, WithGuest(o.Used, size))) > 0

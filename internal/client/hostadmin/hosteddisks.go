@@ -95,4 +95,5 @@ func DeleteKeptDisk(ctx context.Context, c *client.Client, name string, timeout 
 	return nil
 }
 
+// HandleField implements client.HandleHolder.
 func (d *HostedDisk) HandleField() (did string, handle *string) { return d.Tenant, &d.Handle }

@@ -150,4 +150,5 @@ func keptSeconds(d *v1alpha1.ManagedDeployment, offer *v1alpha1.ComputeOffer) in
 	return ptr.Deref(cmp.Or(d.Spec.KeepSeconds, offer.Spec.KeepEndedSeconds), 0)
 }
 
+// HandleField implements client.HandleHolder.
 func (g *HostedGuest) HandleField() (did string, handle *string) { return g.Tenant, &g.Handle }

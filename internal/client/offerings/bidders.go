@@ -27,7 +27,7 @@ const AnnotationBidders = "socialweb.computer/bidders"
 //   - the bidders that are listed in the cluster's contracts;
 //   - the bidders that have bid on those contracts;
 //   - the accounts of the cluster's own offers.
-func Bidders(ctx context.Context, c *client.Client, contracts *client.Client) ([]string, error) {
+func Bidders(ctx context.Context, c, contracts *client.Client) ([]string, error) {
 	var out []string
 	add := func(dids ...string) {
 		for _, did := range dids {

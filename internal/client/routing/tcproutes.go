@@ -48,7 +48,7 @@ func (t *RouteTable) describeTCP(d *client.Deployment, r v1alpha1.TCPRoute) TCPR
 	return out
 }
 
-// EditTCPRoutes is like [Client.EditRoutes] for spec.tcpRoutes.
+// EditTCPRoutes is like [EditRoutes] for spec.tcpRoutes.
 func EditTCPRoutes(ctx context.Context, c *client.Client, edit func(*RouteTable) (*client.Deployment, error)) error {
 	return editRouteList(ctx, c, edit, func(spec *v1alpha1.InfraSpec) map[string]any { return map[string]any{"tcpRoutes": spec.TCPRoutes} })
 }

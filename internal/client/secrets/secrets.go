@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// Path returns the API path of the Secrets in a reference's namespace.
 func Path(ref v1alpha1.SecretReference) string {
 	return "/api/v1/namespaces/" + cmp.Or(ref.Namespace, metav1.NamespaceDefault) + "/secrets"
 }
