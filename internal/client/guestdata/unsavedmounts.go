@@ -77,7 +77,7 @@ func nameUserMounts(paths []string) string {
 	return strings.Join(names, ", ")
 }
 
-// confirmReplacement is like confirm, for a change that replaces a running guest. Its warning also appears if nobody is asked.
+// confirmReplacement is like ConfirmChange, for a change that replaces a running guest. Its warning also appears if nobody is asked.
 func confirmReplacement(ctx context.Context, o *client.DataOptions, p *client.GuestPair, format string, args ...any) error {
 	WarnOfUnsavedMounts(ctx, o.Contracts, p.Deployment, []string{p.Contract}, o.Warn)
 	return o.ConfirmChange(ctx, format, args...)

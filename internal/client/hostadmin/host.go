@@ -64,7 +64,7 @@ func ReadHost(ctx context.Context, c *client.Client) (*Host, error) {
 	return SummarizeHost(offers.Items, deployments.Items), nil
 }
 
-// SummarizeHost is like Host for objects that the caller has read.
+// SummarizeHost is like ReadHost for objects that the caller has read.
 func SummarizeHost(offers []v1alpha1.ComputeOffer, deployments []v1alpha1.ManagedDeployment) *Host {
 	h := &Host{Guests: []HostedGuest{}, KeptDisks: disksOf(offers), Offers: []HostOffer{}}
 	byName := map[string]*v1alpha1.ComputeOffer{}
