@@ -117,6 +117,17 @@ swap: {}
 	}
 }
 
+// The PATH of the user who starts a guest can name directories that the guest does not have.
+func TestSetupDoesNotUseTheHostsPath(t *testing.T) {
+	g := testguest.New(t, nil)
+	t.Setenv("PATH", t.TempDir())
+	g.Start(t)
+	status, log := apply(t, g.Dial(t), guest.Configuration{UserData: "#cloud-config\npackages: [bash]\n"})
+	if status.Phase != guest.Done {
+		t.Errorf("status = %+v, want Done: %s", status, log)
+	}
+}
+
 func authorized(g *testguest.Guest) []byte { return testguest.Line(g.Authority) }
 
 // Invalid user data fails with an explanation, and the valid keys and secrets are still applied.

@@ -23,6 +23,7 @@ import (
 	"syscall"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
@@ -80,7 +81,7 @@ func Start(dir string, args []string, stderr io.Writer) (int, error) {
 	cmd := exec.Command(program, args...) //nolint:gosec,noctx // runs this program, which is stopped by a signal
 	cmd.Args[0] = "infra-guest"           // selects the right command even if the binary was renamed
 	cmd.Dir, cmd.Stderr = dir, stderr
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	cmd.Env = []string{"PATH=" + guest.Path}  // the guest does not have all directories of the host's PATH
 	cmd.ExtraFiles = []*os.File{inside, lock} // the lock is held until both processes have exited
 	cmd.SysProcAttr = ids.attributes()
 	err = cmd.Start()
