@@ -130,6 +130,8 @@ programs:
 	$(FAST_GC) $(GO) build $(COVER_BUILD) -ldflags '$(OWN_LDFLAGS)' -o bin/ $(addprefix ./cmd/,$(PROGRAMS))
 	$(FAST_GC) GOOS=linux $(GO) build -ldflags '-s -w' -o bin/ $(addprefix ./cmd/,$(GUEST_PROGRAMS))
 
+bin/kubectl: ## Build the kubectl that the tests use
+
 .PHONY: xterm
 xterm: ## Install xterm.js, which the next build embeds as the console's terminal (requires npm)
 	hack/update-xterm.sh
@@ -204,7 +206,7 @@ UNIT_PKGS := ./internal/guest/... ./internal/provider/... ./internal/gateway/...
 REST_PKGS := ./test/components ./internal/cmd/kubectlinfra ./test/api ./test/kcp ./internal/storage/repostore ./internal/cmd/dev \
 	./test/kubectl ./internal/provider/supervisor ./internal/guest/peer ./internal/cmd/standalone ./test/simulation \
 	./cmd/infra-apiserver ./internal/console ./test/canary
-# `make test-integration` runs the packages that always start the reference PDS, and repeats REPEATED_PKGS on it.
+# `make test-integration` runs the tests of known bugs, of rate limits and of the PDS client, and repeats REPEATED_PKGS on the reference PDS.
 INTEGRATION_PKGS := ./test/cases ./test/ratelimit ./internal/atproto/contracttest ./internal/testutil/testpds
 REPEATED_PKGS := ./test/api ./test/kcp ./test/kubectl ./internal/atproto
 
@@ -358,6 +360,8 @@ CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
 # The script that builds this image first builds services-bare.qcow2.
 SERVICE_IMAGES := bin/machine/services-installed.qcow2
 BROWSER := needs-console user-namespaces $(XTERM) $(WEB_TOOLS) build
+SERVICES := needs-qemu build bin/released bin/first-runner bin/kubectl bin/weed bin/miniflux.app $(SERVICE_IMAGES)
+STANDALONE := needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kubectl bin/nfpm bin/weed bin/miniflux.app bin/machine/initrd $(SERVICE_IMAGES) $(REFERENCE_PDS)
 
 .PHONY: test-console
 test-console: $(BROWSER) ## Create a guest in the console, serve a page from its terminal and open it, in Chromium
@@ -377,10 +381,11 @@ e2e: $(if $(filter ./test/console ./internal/testutil/testbrowser,$(E2E_PKGS)),$
 e2e: $(if $(filter ./test/devcluster,$(E2E_PKGS)),devcluster)
 e2e: $(if $(filter ./test/webapps,$(E2E_PKGS)),needs-webapps $(BROWSER) $(WEBAPPS) $(VITE))
 e2e: $(if $(filter ./internal/backup/% ./test/e2e/backups,$(E2E_PKGS)),needs-test bin/weed)
-e2e: $(if $(filter ./test/services ./test/standalone,$(E2E_PKGS)),bin/miniflux.app)
-e2e: $(if $(filter ./test/services ./test/standalone ./internal/provider/qemu%,$(E2E_PKGS)),needs-qemu $(SERVICE_IMAGES))
+e2e: $(if $(filter ./test/services,$(E2E_PKGS)),$(SERVICES))
+e2e: $(if $(filter ./test/standalone,$(E2E_PKGS)),$(STANDALONE))
+e2e: $(if $(filter ./test/qemu ./internal/provider/qemu% ./internal/provider/container%,$(E2E_PKGS)),needs-qemu $(SERVICE_IMAGES))
 e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(filter-out ./internal/backup/%,$(E2E_PKGS))),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
-	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
+	$(if $(E2E_PKGS),$(GO_TEST) -tags e2e -p 2 -timeout 90m $(ARGS) $(E2E_PKGS))
 endif
 
 .PHONY: e2e-guests
@@ -440,11 +445,11 @@ bin/released bin/first-runner:
 	  $(GO) build -C "$$source" -ldflags '-s -w' -o $(CURDIR)/$@/ ./cmd/...
 
 .PHONY: e2e-services
-e2e-services: needs-qemu build bin/released bin/first-runner bin/kubectl bin/weed bin/miniflux.app $(SERVICE_IMAGES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
+e2e-services: $(SERVICES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
 	$(E2E_TEST) -timeout 90m ./test/services
 
 .PHONY: e2e-standalone
-e2e-standalone: needs-qemu needs-standalone $(XTERM) $(WEB_TOOLS) build bin/kubectl bin/nfpm bin/weed bin/miniflux.app bin/machine/initrd $(SERVICE_IMAGES) $(REFERENCE_PDS) ## Run the tutorial and the Miniflux recipe behind NAT, log in with OAuth, and install the package (requires root)
+e2e-standalone: $(STANDALONE) ## Run the tutorial and the Miniflux recipe behind NAT, log in with OAuth, and install the package (requires root)
 	$(E2E_TEST) -timeout 60m ./test/standalone
 
 # The node has no external network, so `go list` downloads the tests' modules first.

@@ -7,7 +7,7 @@ BEGIN {
 
 /^##@/ { rest = rest "\n" substr($0, 5) "\n" }
 
-/^[a-z0-9-]+:.*## / {
+/^[a-z0-9\/-]+:.*## / {
   line[$1] = sprintf("  %-21s %s\n", $1, $2)
   if (index(" " daily " ", " " $1 " ") == 0) {
     rest = rest line[$1]

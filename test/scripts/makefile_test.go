@@ -135,4 +135,5 @@ func TestHelpBeginsWithDailyWork(t *testing.T) {
 		require.NotContains(t, rest, "\n  "+target+" ")
 	}
 	require.Contains(t, rest, "\n  e2e-guests ")
+	require.Contains(t, rest, "\n  bin/kubectl ")
 }
