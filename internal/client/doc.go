@@ -1,5 +1,5 @@
-// Package client finds, reads and waits for deployments and their guests. Each of a user's tasks has its own package, whose
-// functions take a [Client]:
+// Package client finds, reads and waits for deployments and their guests. Each of a user's tasks has its own package. Except
+// in rescue, their functions take a [Client]:
 //
 //   - provision creates, requests, starts, stops and deletes guests.
 //   - guestaccess logs in to guests, and reads their logs.

@@ -1,5 +1,6 @@
-// Package rescue performs the I/O of `kubectl infra recover` in the plugin. It gathers the facts for package recoverplan,
-// checks what could stop that plan, and then either applies the plan or reports on it as a rehearsal.
+// Package rescue performs the I/O of `kubectl infra recover` in the plugin. It gathers the facts for
+// internal/market/recoverplan, checks what could stop that plan, and then either applies the plan or reports on it
+// as a rehearsal.
 package rescue
 
 import (

@@ -3,7 +3,7 @@
 // to guests.
 //
 // This package contains the flags, the output and the calls of OpenSSH, with each command in the file of
-// its name. The API calls are in internal/client.
+// its name. To add a command, list it in newRoot in root.go. The API calls are in the packages of internal/client.
 //
 // The connection flags come from client-go. cli-runtime is not used because it brings in kustomize and
 // a discovery cache, and the plugin already knows its kinds.

@@ -1,5 +1,5 @@
 // Package recoverplan decides, without I/O, how `kubectl infra recover` brings back the guests of a lost installation.
-// Package rescue carries out that plan.
+// The package internal/client/rescue carries out that plan.
 //
 // A plan keeps no state. Each step leaves facts from which the next plan continues, so the command can be interrupted
 // and repeated at any step:

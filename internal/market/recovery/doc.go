@@ -1,6 +1,6 @@
 // Package recovery has the rules that protect guests at all times, in the server and in the controllers, by comparing
 // an account's market records with what an installation has stored. For the command `kubectl infra recover`, see
-// packages recoverplan and rescue instead.
+// internal/market/recoverplan and internal/client/rescue instead.
 //
 // The main rule is that deleting a disk, or requesting a second guest for a contract, requires
 // an explicit instruction. A store or a repository can be restored from a backup or lost, so the

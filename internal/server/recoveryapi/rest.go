@@ -1,6 +1,6 @@
-// Package recoveryapi has the API server's HTTP handlers for the rules of package recovery, which defines these subresources. It also
-// provides the storage layer with the checks that protect guests when a store or repository is
-// rolled back.
+// Package recoveryapi has the API server's HTTP handlers for the rules of internal/market/recovery, which
+// defines these subresources. It also provides the storage layer with the checks that protect guests when a
+// store or repository is rolled back.
 package recoveryapi
 
 import (
