@@ -13,16 +13,26 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// ofRoutes returns a problem for the first route whose host another deployment has taken, or nil.
+// ofRoutes returns a problem for the first route whose host is taken or whose contract is missing, or nil.
 func (w *Workspace) ofRoutes(d *view.Deployment, s Subject) *Problem {
 	for _, r := range d.Spec.Routes {
-		if rival := d.HostRival(r.Host, w.Deployments); rival != nil {
-			return &Problem{
-				Subject: s, Reason: ReasonHostTaken, Severity: Warning, Since: d.Status.RoutedSince[r.Host].Time,
-				Message: fmt.Sprintf("%s already uses the host %s, so this deployment's route receives no requests", rival.Describe(), r.Host),
-				Remedy:  "Choose another host, or remove the route", Command: s.command("expose NAME --host " + r.Host + " --remove"),
-			}
+		p := &Problem{Subject: s, Severity: Warning}
+		rival := d.HostRival(r.Host, w.Deployments)
+		switch {
+		case rival != nil:
+			p.Reason = ReasonHostTaken
+			p.Since = d.Status.RoutedSince[r.Host].Time
+			p.Message = fmt.Sprintf("%s already uses the host %s, so this deployment's route receives no requests", rival.Describe(), r.Host)
+			p.Remedy = "Choose another host, or remove the route"
+		case d.Declared(r.Contract) == nil:
+			p.Reason = ReasonNoGuest
+			p.Message = fmt.Sprintf("the host %s leads to the contract %s, which does not exist", r.Host, r.Contract)
+			p.Remedy = "Declare the contract, or remove the route"
+		default:
+			continue
 		}
+		p.Command = s.command("expose NAME --host " + r.Host + " --remove")
+		return p
 	}
 	return nil
 }

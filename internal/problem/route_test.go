@@ -15,7 +15,7 @@ import (
 
 func TestCertificatesOfRoutesAreProblems(t *testing.T) {
 	w, infra, _ := runningGuest()
-	infra.Spec.Routes = []v1alpha1.Route{{Host: "app.example.net"}}
+	infra.Spec.Routes = []v1alpha1.Route{{Host: "app.example.net", Contract: infra.Spec.Contracts[0].Name}}
 	w.Deployments = []*view.Deployment{view.AsDeployment(infra)}
 	list := func(f v1alpha1.CertificateFailure) []Problem {
 		w.Repos = []v1alpha1.AtprotoRepo{{Status: v1alpha1.AtprotoRepoStatus{HTTPS: &v1alpha1.HTTPSStatus{Failures: []v1alpha1.CertificateFailure{f}}}}}
@@ -39,6 +39,16 @@ func TestCertificatesOfRoutesAreProblems(t *testing.T) {
 		assert.Contains(t, got[0].Message, "app.example.net")
 		assert.NotEmpty(t, got[0].Remedy)
 	}
+}
+
+func TestARouteToAMissingContractIsAProblem(t *testing.T) {
+	w, infra, _ := runningGuest()
+	infra.Spec.Routes = []v1alpha1.Route{{Host: "app.example.net", Contract: "absent", Port: 80}}
+	w.Deployments = []*view.Deployment{view.AsDeployment(infra)}
+	problems := List(w, now)
+	require.Len(t, problems, 1)
+	require.Equal(t, "the host app.example.net leads to the contract absent, which does not exist", problems[0].Message)
+	require.Equal(t, []string{"expose", infra.Name, "--host", "app.example.net", "--remove"}, problems[0].Command)
 }
 
 func TestAClosedPortIsAFaultOfItsGuestsRoutes(t *testing.T) {
