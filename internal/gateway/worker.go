@@ -8,10 +8,19 @@ import (
 )
 
 // passiveWorker handles no requests, and reloads the tabs in which its predecessor has intercepted a link.
+// The browser does not list a tab that is still loading, so the worker looks again for 20 seconds. It reloads each
+// link only once, because the tab of an invalid link stays at that address.
 const passiveWorker = `oninstall = () => skipWaiting()
 onactivate = async () => {
-  for (const tab of await clients.matchAll()) {
-    if (new URL(tab.url).pathname === '` + v1alpha1.RouteLoginPath + `') tab.navigate(tab.url)
+  const reloaded = new Set()
+  for (let attempt = 0; attempt < 40; attempt++) {
+    const tabs = await clients.matchAll()
+    const stuck = tabs.filter(tab => new URL(tab.url).pathname === '` + v1alpha1.RouteLoginPath + `' && !reloaded.has(tab.url))
+    for (const tab of stuck) {
+      reloaded.add(tab.url)
+      tab.navigate(tab.url)
+    }
+    await new Promise(resolve => setTimeout(resolve, 500))
   }
 }
 `

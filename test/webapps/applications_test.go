@@ -125,6 +125,27 @@ func testServiceWorker(e env) {
 	require.Equal(e, "kept", testbrowser.Eval[string](page, "localStorage.note"))
 }
 
+// The browser replaces a slow worker just as it has answered a new link, before the tab has loaded that answer.
+func testSlowServiceWorker(e env) {
+	e.inGuest(`echo '<body>From the guest<script>navigator.serviceWorker.register("/worker.js")</script>' >index.html
+		echo 'const later = () => new Promise(resolve => setTimeout(resolve, 3000, new Response("From the worker")))
+		onfetch = e => { if (e.request.mode === "navigate") e.respondWith(later()) }' >worker.js`)
+	e.serve("busybox httpd -f -p 127.0.0.1:" + e.port)
+	e.expose()
+	page := e.browse(e.link("share", e.host, "--name", "first"))
+	testbrowser.Eval[bool](page, `navigator.serviceWorker.ready.then(() => true)`)
+	e.infra("share", e.host, "--revoke", "first")
+	page.Wait(`fetch('/', {cache: 'no-store'}).then(r => window.refused = r.status === 401) && window.refused`)
+	link := e.link("share", e.host)
+
+	// A busy tab loads the answer late, as it does on a slow machine.
+	testbrowser.Eval[bool](page, `setTimeout(() => { for (const end = Date.now() + 4000; Date.now() < end;); }, 2500); true`)
+	testbrowser.Eval[bool](page, `navigator.serviceWorker.ready.then(worker => { setTimeout(() => worker.update(), 1000); return true })`)
+	page.Open(link.String())
+	page.Wait(`location.pathname === '/' && !location.search`)
+	require.Equal(e, 200, testbrowser.Eval[int](page, `fetch('/', {cache: 'no-store'}).then(r => r.status)`))
+}
+
 // Over HTTP/1.1, six event streams take all of a browser's connections. The service drops each path that it does not know.
 func testEventStreams(e env) {
 	e.inGuest(`printf %s 'let streams = 0
