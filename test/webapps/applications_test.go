@@ -109,6 +109,8 @@ func testServiceWorker(e env) {
 	testbrowser.Eval[string](page, `navigator.serviceWorker.ready.then(() => localStorage.note = 'kept')`)
 	page.Open(home)
 	page.See("From the worker")
+	// Chromium can stop checking the worker for updates if a tab leaves a page within its first second.
+	page.Wait(`performance.now() > 3000`)
 	e.infra("share", e.host, "--revoke", "first")
 	page.Wait(`fetch('/', {cache: 'no-store'}).then(r => window.refused = r.status === 401) && window.refused`)
 
