@@ -16,25 +16,34 @@ import (
 // ofRoutes returns a problem for the first route whose host is taken or whose contract is missing, or nil.
 func (w *Workspace) ofRoutes(d *view.Deployment, s Subject) *Problem {
 	for _, r := range d.Spec.Routes {
-		p := &Problem{Subject: s, Severity: Warning}
+		var p *Problem
 		rival := d.HostRival(r.Host, w.Deployments)
 		switch {
 		case rival != nil:
-			p.Reason = ReasonHostTaken
+			p = &Problem{Reason: ReasonHostTaken, Severity: Warning}
 			p.Since = d.Status.RoutedSince[r.Host].Time
 			p.Message = fmt.Sprintf("%s already uses the host %s, so this deployment's route receives no requests", rival.Describe(), r.Host)
 			p.Remedy = "Choose another host, or remove the route"
 		case d.Declared(r.Contract) == nil:
-			p.Reason = ReasonNoGuest
-			p.Message = fmt.Sprintf("the host %s leads to the contract %s, which does not exist", r.Host, r.Contract)
-			p.Remedy = "Declare the contract, or remove the route"
+			p = missingContract("the host "+r.Host, r.Contract)
 		default:
 			continue
 		}
+		p.Subject = s
 		p.Command = s.command("expose NAME --host " + r.Host + " --remove")
 		return p
 	}
 	return nil
+}
+
+// missingContract returns the problem of a host or port whose route names a contract that is not declared. It has no subject.
+func missingContract(source, contract string) *Problem {
+	return &Problem{
+		Reason:   ReasonNoGuest,
+		Severity: Critical,
+		Message:  fmt.Sprintf("%s leads to the contract %s, which does not exist", source, contract),
+		Remedy:   "Declare the contract, or remove the route",
+	}
 }
 
 // certificateRemedies has the remedy for each reason of a CertificateFailure.

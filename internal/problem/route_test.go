@@ -47,6 +47,7 @@ func TestARouteToAMissingContractIsAProblem(t *testing.T) {
 	w.Deployments = []*view.Deployment{view.AsDeployment(infra)}
 	problems := List(w, now)
 	require.Len(t, problems, 1)
+	require.Equal(t, Critical, problems[0].Severity)
 	require.Equal(t, "the host app.example.net leads to the contract absent, which does not exist", problems[0].Message)
 	require.Equal(t, []string{"expose", infra.Name, "--host", "app.example.net", "--remove"}, problems[0].Command)
 }

@@ -29,8 +29,7 @@ func OfTCPRoute(d *view.Deployment, r v1alpha1.TCPRoute, all []*view.Deployment)
 	case rival != nil:
 		p.Reason, p.Message = tcproute.ReasonTaken, fmt.Sprintf("%s already uses port %d, so this deployment's route receives no connections", rival.Describe(), r.Listen)
 	case d.Declared(r.Contract) == nil:
-		p.Reason, p.Message = ReasonNoGuest, fmt.Sprintf("port %d leads to the contract %s, which does not exist", r.Listen, r.Contract)
-		p.Remedy = "Declare the contract, or remove the route"
+		return missingContract(fmt.Sprintf("port %d", r.Listen), r.Contract)
 	case status == nil:
 		p.Reason, p.Message = ReasonPortPending, fmt.Sprintf("the gateway has not opened port %d yet", r.Listen)
 		p.Remedy = "Wait a moment. If the port stays closed, check that the controllers run and are up to date, or remove the route"
