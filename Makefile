@@ -216,6 +216,9 @@ SAMPLE_TESTS := TestReadmeTranscripts|TestStorageSuiteRaw|TestStorageSuiteCached
 
 # With STRICT=1, a test fails if the machine cannot run it, and no result is cached. Only the quick tiers leave that to the caller.
 REQUESTED_STRICT := $(STRICT)
+ifneq ($(filter-out 0 1,$(STRICT)),)
+$(error STRICT is "$(STRICT)": set it to 1, or leave it out)
+endif
 export STRICT := 1
 test test-units test-rest test-quick-packages test-samples reference-pds-if-possible: STRICT := $(REQUESTED_STRICT)
 TEST_FLAGS = $(if $(filter 1,$(STRICT)),-count=1) $(PACKAGE_FLAGS)
@@ -355,7 +358,8 @@ NODE_PKGS := ./test/node/install ./test/node/network ./internal/provider/kuberne
 ON_NODE = $(if $(filter ./...,$(PKGS)),$(NODE_PKGS),$(filter $(NODE_PKGS),$(PKGS)))
 
 # Each package starts its own control plane, so two packages at a time are enough.
-E2E_TEST = $(GO_TEST) -tags e2e -p 2 -timeout 15m $(ARGS)
+E2E_TEST = $(GO_TEST) -tags e2e -p 2 -timeout $(E2E_TIMEOUT) $(ARGS)
+E2E_TIMEOUT := 15m
 CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
 # The script that builds this image first builds services-bare.qcow2.
 SERVICE_IMAGES := bin/machine/services-installed.qcow2
@@ -377,6 +381,7 @@ ifeq ($(PKGS),./...)
 e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-webapps e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
+e2e: E2E_TIMEOUT := 90m
 e2e: $(if $(filter ./test/console ./internal/testutil/testbrowser,$(E2E_PKGS)),$(BROWSER))
 e2e: $(if $(filter ./test/devcluster,$(E2E_PKGS)),devcluster)
 e2e: $(if $(filter ./test/webapps,$(E2E_PKGS)),needs-webapps $(BROWSER) $(WEBAPPS) $(VITE))
@@ -385,7 +390,7 @@ e2e: $(if $(filter ./test/services,$(E2E_PKGS)),$(SERVICES))
 e2e: $(if $(filter ./test/standalone,$(E2E_PKGS)),$(STANDALONE))
 e2e: $(if $(filter ./test/qemu ./internal/provider/qemu% ./internal/provider/container%,$(E2E_PKGS)),needs-qemu $(SERVICE_IMAGES))
 e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(filter-out ./internal/backup/%,$(E2E_PKGS))),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
-	$(if $(E2E_PKGS),$(GO_TEST) -tags e2e -p 2 -timeout 90m $(ARGS) $(E2E_PKGS))
+	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
 endif
 
 .PHONY: e2e-guests
@@ -410,8 +415,9 @@ e2e-helm: bin/helm bin/oldest-etcd $(CONTROL_PLANE) ## Upgrade and roll back the
 	$(E2E_TEST) -tags e2e,helm -run '^Test(Helm|Cluster)' ./test/e2e/guests ./test/e2e/deploy
 
 .PHONY: e2e-backups
+e2e-backups: E2E_TIMEOUT := 30m
 e2e-backups: needs-test needs-postgres user-namespaces bin/weed $(CONTROL_PLANE) ## Back up, move and recover real guests, report their problems, and test S3 with SeaweedFS (requires micromamba)
-	$(E2E_TEST) -timeout 30m ./test/e2e/backups ./internal/backup/...
+	$(E2E_TEST) ./test/e2e/backups ./internal/backup/...
 
 .PHONY: e2e-oldest-kubernetes
 e2e-oldest-kubernetes: $(OLDEST_KUBE)/bin/kube-apiserver ## Run e2e-control-planes and e2e-guests on the oldest supported Kubernetes (requires micromamba)
@@ -426,16 +432,19 @@ e2e-tools: needs-test needs-tools user-namespaces ## Reach guests with rsync and
 	$(E2E_TEST) -run '^TestRsyncAndAnsible$$' ./internal/cmd/kubectlinfra
 
 .PHONY: e2e-qemu
+e2e-qemu: E2E_TIMEOUT := 60m
 e2e-qemu: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run guests as QEMU virtual machines, and test disk image conversion (requires root)
-	$(E2E_TEST) -timeout 60m ./internal/provider/qemu/... ./internal/guest/disk ./test/qemu
+	$(E2E_TEST) ./internal/provider/qemu/... ./internal/guest/disk ./test/qemu
 
 .PHONY: e2e-containers
+e2e-containers: E2E_TIMEOUT := 30m
 e2e-containers: needs-qemu build bin/machine/initrd $(SERVICE_IMAGES) ## Run guests as system containers, and test their limits (requires root)
-	$(E2E_TEST) -timeout 30m ./internal/provider/container/...
+	$(E2E_TEST) ./internal/provider/container/...
 
 .PHONY: e2e-debian
+e2e-debian: E2E_TIMEOUT := 45m
 e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the agent with Debian's OpenSSH and cloud-init, and rent a Debian machine (requires root)
-	$(E2E_TEST) -timeout 45m ./test/debian
+	$(E2E_TEST) ./test/debian
 
 # 12f41927 is the last release that ran Compose projects with a script, and 786b0219 is the first with the runner.
 bin/released: RELEASE = 12f41927
@@ -445,12 +454,14 @@ bin/released bin/first-runner:
 	  $(GO) build -C "$$source" -ldflags '-s -w' -o $(CURDIR)/$@/ ./cmd/...
 
 .PHONY: e2e-services
+e2e-services: E2E_TIMEOUT := 90m
 e2e-services: $(SERVICES) ## Update, move, roll back, undelete and lose PostgreSQL and a Compose project under a client's writes (requires root)
-	$(E2E_TEST) -timeout 90m ./test/services
+	$(E2E_TEST) ./test/services
 
 .PHONY: e2e-standalone
+e2e-standalone: E2E_TIMEOUT := 60m
 e2e-standalone: $(STANDALONE) ## Run the tutorial and the Miniflux recipe behind NAT, log in with OAuth, and install the package (requires root)
-	$(E2E_TEST) -timeout 60m ./test/standalone
+	$(E2E_TEST) ./test/standalone
 
 # The node has no external network, so `go list` downloads the tests' modules first.
 .PHONY: node

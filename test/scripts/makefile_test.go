@@ -125,6 +125,32 @@ func TestOnlyTheQuickTiersMaySkipATest(t *testing.T) {
 	require.Equal(t, []string{"<1>"}, strictness(gate...))
 }
 
+func TestAnUnknownValueOfStrictIsRefused(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), "make", "help", "STRICT=true")
+	cmd.Dir = "../.."
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	out, err := cmd.CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), `STRICT is "true": set it to 1, or leave it out`)
+}
+
+// go test uses the last of several timeouts.
+func TestArgumentsOverrideTheTimeoutOfAnEndToEndSuite(t *testing.T) {
+	t.Parallel()
+	timeout := func(args ...string) string {
+		out := runMake(t, append(args, "--dry-run", "MAKE=true")...)
+		flags := regexp.MustCompile(`-timeout (\w+)`).FindAllStringSubmatch(out, -1)
+		require.NotEmpty(t, flags, out)
+		return flags[len(flags)-1][1]
+	}
+	require.Equal(t, "15m", timeout("e2e-tools"))
+	require.Equal(t, "45m", timeout("e2e-debian"))
+	require.Equal(t, "90m", timeout("e2e", "PKGS=./test/debian"))
+	require.Equal(t, "3h", timeout("e2e-debian", "ARGS=-timeout 3h"))
+	require.Equal(t, "3h", timeout("e2e", "PKGS=./test/debian", "ARGS=-timeout 3h"))
+}
+
 func TestHelpBeginsWithDailyWork(t *testing.T) {
 	t.Parallel()
 	require.FileExists(t, "../../hack/help.awk")

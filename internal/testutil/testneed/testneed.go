@@ -22,7 +22,8 @@ const reportVariable = "TEST_LEFT_OUT"
 // Missing ends a test whose requirement is missing. Tests with the same arguments form one group in the report.
 func Missing(t testing.TB, requirement, remedy string) {
 	t.Helper()
-	if os.Getenv("STRICT") == "1" {
+	// A value such as "true" must not let a test be skipped.
+	if strict := os.Getenv("STRICT"); strict != "" && strict != "0" {
 		t.Fatalf("This test requires %s. %s", requirement, remedy)
 	}
 	if err := report(requirement, remedy); err != nil {

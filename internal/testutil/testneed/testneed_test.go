@@ -39,11 +39,11 @@ func TestAMissingProgramIsReportedOrFails(t *testing.T) {
 }
 
 func TestGoTestSkipsUnlessItIsStrict(t *testing.T) {
-	for strict, want := range map[string]string{"": "--- SKIP", "1": "--- FAIL"} {
+	for strict, want := range map[string]string{"": "--- SKIP", "0": "--- SKIP", "1": "--- FAIL", "true": "--- FAIL"} {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=TestAMissingProgramIsReportedOrFails")
 		cmd.Env = append(os.Environ(), "TEST_PROGRAMS=absent-tool", "TEST_LEFT_OUT=", "STRICT="+strict)
 		out, err := cmd.CombinedOutput()
-		require.Equal(t, strict == "1", err != nil, "%s", out)
+		require.Equal(t, want == "--- FAIL", err != nil, "%s", out)
 		require.Contains(t, string(out), want)
 		require.Contains(t, string(out), "Install absent-tool with your package manager.")
 	}
