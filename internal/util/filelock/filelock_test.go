@@ -52,5 +52,6 @@ func TestAWaitEndsWithTheLockOrWithItsContext(t *testing.T) {
 
 		time.AfterFunc(time.Second, func() { assert.NoError(t, Unlock(first)) })
 		require.NoError(t, Within(time.Minute, second, Exclusive))
+		synctest.Wait() // The timer's goroutine must end before the cleanup closes its file.
 	})
 }
