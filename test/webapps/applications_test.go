@@ -148,6 +148,29 @@ func testSlowServiceWorker(e env) {
 	require.Equal(e, 200, testbrowser.Eval[int](page, `fetch('/', {cache: 'no-store'}).then(r => r.status)`))
 }
 
+// A service worker answers a link that is revoked. The tab must show the gateway's refusal, and then stay on that page.
+func testRevokedLinkBehindServiceWorker(e env) {
+	e.inGuest(`echo '<body>From the guest<script>navigator.serviceWorker.register("/worker.js")</script>' >index.html
+		echo 'onfetch = e => { if (e.request.mode === "navigate") e.respondWith(new Response("From the worker")) }' >worker.js`)
+	e.serve("busybox httpd -f -p 127.0.0.1:" + e.port)
+	e.expose()
+	link := e.link("share", e.host, "--name", "first")
+	page := e.browse(link)
+	testbrowser.Eval[bool](page, `navigator.serviceWorker.ready.then(() => true)`)
+	e.infra("share", e.host, "--revoke", "first")
+	page.Wait(`fetch('/', {cache: 'no-store'}).then(r => window.refused = r.status === 401) && window.refused`)
+
+	page.Open(link.String())
+	page.See("From the worker")
+	testbrowser.Eval[bool](page, `navigator.serviceWorker.ready.then(worker => { setTimeout(() => worker.update(), 1000); return true })`)
+	page.See("your link is missing, expired or revoked")
+
+	// The passive worker looks at the tab twice a second. A reload would remove the mark.
+	testbrowser.Eval[bool](page, `window.marked = true`)
+	page.Wait(`performance.now() > 3000`)
+	require.True(e, testbrowser.Eval[bool](page, `Boolean(window.marked)`), "the tab was reloaded again")
+}
+
 // Over HTTP/1.1, six event streams take all of a browser's connections. The service drops each path that it does not know.
 func testEventStreams(e env) {
 	e.inGuest(`printf %s 'let streams = 0

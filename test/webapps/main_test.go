@@ -42,7 +42,7 @@ func TestApplications(t *testing.T) {
 	direct := testhttps.Start(t, e.dev.Config)
 	for name, test := range map[string]func(env){
 		"code-server": testCodeServer, "jupyterlab": testJupyterLab, "vite": testVite, "git": testGit, "service-worker": testServiceWorker,
-		"slow-service-worker": testSlowServiceWorker, "event-streams": testEventStreams,
+		"slow-service-worker": testSlowServiceWorker, "revoked-link": testRevokedLinkBehindServiceWorker, "event-streams": testEventStreams,
 	} {
 		for way, front := range map[string]front{"caddy": {port: caddy.Port, caFile: caddy.CAFile}, "direct": {direct.Port, direct.CAFile, direct}} {
 			t.Run(name+"/"+way, func(t *testing.T) {
