@@ -42,7 +42,8 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 		shadowed := d.Kind != view.Infras && infras[d.Name]
 		whole := Subject{Object: d.Arg(), Kind: d.Kind.Name, Name: d.Name}
 		losses := w.ofLosses(d, shadowed, now)
-		problems = append(problems, found(whole.ofDeployment(d, shadowed, now), w.ofRoutes(d, whole), w.ofTCPRoutes(d, whole))...)
+		problems = append(problems, found(whole.ofDeployment(d, shadowed, now))...)
+		problems = slices.Concat(problems, w.ofRoutes(d, whole), found(w.ofTCPRoutes(d, whole)))
 		problems = slices.Concat(problems, losses, ofShrunkenData(d, now), w.ofCertificates(d, whole, now))
 		for _, v := range d.Guests(w.Contracts) {
 			subject := Subject{d.GuestName(v.Contract, shadowed), d.Kind.Name, d.Name, v.Contract}

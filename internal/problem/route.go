@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// ofRoutes returns a problem for the first route whose host is taken or whose contract is missing, or nil.
-func (w *Workspace) ofRoutes(d *view.Deployment, s Subject) *Problem {
+// ofRoutes returns a problem for each route whose host is taken or whose contract is missing.
+func (w *Workspace) ofRoutes(d *view.Deployment, s Subject) (problems []Problem) {
 	for _, r := range d.Spec.Routes {
 		var p *Problem
 		rival := d.HostRival(r.Host, w.Deployments)
@@ -31,9 +31,9 @@ func (w *Workspace) ofRoutes(d *view.Deployment, s Subject) *Problem {
 		}
 		p.Subject = s
 		p.Command = s.command("expose NAME --host " + r.Host + " --remove")
-		return p
+		problems = append(problems, *p)
 	}
-	return nil
+	return problems
 }
 
 // missingContract returns the problem of a host or port whose route names a contract that is not declared. It has no subject.

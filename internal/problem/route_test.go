@@ -52,6 +52,25 @@ func TestARouteToAMissingContractIsAProblem(t *testing.T) {
 	require.Equal(t, []string{"expose", infra.Name, "--host", "app.example.net", "--remove"}, problems[0].Command)
 }
 
+func TestATakenHostDoesNotHideTheProblemOfALaterRoute(t *testing.T) {
+	w, infra, _ := runningGuest()
+	infra.Spec.Routes = []v1alpha1.Route{{Host: "taken.example.net", Contract: infra.Spec.Contracts[0].Name, Port: 80}}
+	rival := infra.DeepCopy()
+	rival.Name = "rival"
+	rival.Status.RoutedSince = map[string]metav1.MicroTime{"taken.example.net": {Time: now.Add(-time.Hour)}}
+	infra.Status.RoutedSince = map[string]metav1.MicroTime{"taken.example.net": {Time: now.Add(-time.Minute)}}
+	infra.Spec.Routes = append(infra.Spec.Routes, v1alpha1.Route{Host: "app.example.net", Contract: "absent", Port: 80})
+	w.Deployments = []*view.Deployment{view.AsDeployment(infra), view.AsDeployment(rival)}
+
+	severities := map[string]Severity{}
+	for _, p := range List(w, now) {
+		if p.Name == infra.Name {
+			severities[p.Reason] = p.Severity
+		}
+	}
+	require.Equal(t, map[string]Severity{ReasonHostTaken: Warning, ReasonNoGuest: Critical}, severities)
+}
+
 func TestAClosedPortIsAFaultOfItsGuestsRoutes(t *testing.T) {
 	w, infra, cc := runningGuest()
 	d, route := view.AsDeployment(infra), v1alpha1.Route{Contract: infra.Spec.Contracts[0].Name}
