@@ -489,12 +489,20 @@ simulation: ## Run the seeded simulations with more schedules than the gate does
 
 # The race detector skips the server command, whose tests start it as a process. It also skips slow
 # packages that other tests exercise: the PDS implementations, the PDS client's contract tests, and
-# the process supervisor.
-RACE_PKGS = ./test/components $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|atproto/contracttest|provider/supervisor)|/cmd/infra-apiserver')
+# the process supervisor. The recipe runs the plugin's package separately.
+RACE_PKGS = ./test/components $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|atproto/contracttest|provider/supervisor|cmd/kubectlinfra$$)|/cmd/infra-apiserver')
+RACE_TEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 TEST_PDS=embedded $(GO_TEST) -race -tags postgres -timeout 40m
 
+# Each test of the plugin runs a whole installation, which needs several times as much CPU under the
+# race detector. The package therefore runs alone, and with fewer tests at once than it chooses itself.
 .PHONY: race
 race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl ## Run the tests with the race detector (PKGS=./internal/…)
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 TEST_PDS=embedded $(GO_TEST) -race -tags postgres -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
+ifeq ($(PKGS),./...)
+	$(RACE_TEST) -parallel 3 $(ARGS) ./internal/cmd/kubectlinfra
+	$(RACE_TEST) -p $(PACKAGES) $(ARGS) $(RACE_PKGS)
+else
+	$(RACE_TEST) -parallel 3 -p $(PACKAGES) $(ARGS) $(PKGS)
+endif
 
 # A count instead of a duration makes a run do the same work on a busy machine.
 FUZZTIME ?= 100000x
