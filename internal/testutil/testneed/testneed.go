@@ -29,6 +29,7 @@ func Missing(t testing.TB, requirement, remedy string) {
 	if err := report(requirement, remedy); err != nil {
 		t.Fatal(err)
 	}
+	// `go test ./...` must pass in a fresh clone. The gate sets STRICT, so it never reaches this line.
 	t.Skipf("This test requires %s. %s", requirement, remedy)
 }
 
