@@ -80,5 +80,5 @@ func (c *Client) AwaitContractReady(ctx context.Context, g DeclaredGuest, o *Dat
 	return p.Deployment, nil
 }
 
-// StageTimeout is how long a request waits for the controller to stage a contract.
+// StageTimeout is how long a command waits for the controller to stage a contract.
 const StageTimeout = 30 * time.Second

@@ -149,8 +149,8 @@ func (change *ContractChange) send(ctx context.Context, c *client.Client, d *cli
 }
 
 // CheckRequestable returns an error if a request would start no guest, because one of the contracts
-// has ended. If such a contract, or one with an unknown guest, has just been staged, CheckRequestable
-// waits for the controller, which would miss the staging if the request came first.
+// has ended. If such a contract has just been staged, CheckRequestable waits for the controller,
+// which would miss the staging if the request came first.
 func CheckRequestable(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
 	if view.HasEnded(d) {
 		return fmt.Errorf("%s has ended; to run it again, %s", d.Describe(), client.RerunAdvice)
@@ -160,35 +160,16 @@ func CheckRequestable(ctx context.Context, c *client.Client, d *client.Deploymen
 	for _, name := range contracts {
 		declared := d.Declared(name)
 		ended := client.EndedError(d, name)
-		var staged func(current *client.Deployment) (bool, error)
-		switch {
-		case declared == nil || d.AwaitsGuest(name):
-			continue
-		case ended != nil && declared.State != v1alpha1.ContractStaged:
-			return ended
-		case ended != nil:
-			staged = func(current *client.Deployment) (bool, error) { return !view.IsFinal(current.PhaseOf(name)), nil }
-		case isForgettingGuest(d, declared):
-			staged = func(current *client.Deployment) (bool, error) {
-				return current.Status.ObservedGeneration >= d.Meta.Generation, nil
-			}
-		default:
+		if declared == nil || ended == nil || d.AwaitsGuest(name) {
 			continue
 		}
-		err := c.AwaitGoal(ctx, d.Target, "", client.Goal{Custom: staged})
+		if declared.State != v1alpha1.ContractStaged {
+			return ended
+		}
+		err := c.AwaitGoal(ctx, d.Target, "", client.Goal{Custom: func(d *client.Deployment) (bool, error) { return !view.IsFinal(d.PhaseOf(name)), nil }})
 		if err != nil {
 			return fmt.Errorf("contract %s of %s is not Staged yet: check that the controller runs, and try again (%w)", name, d.Describe(), err)
 		}
 	}
 	return nil
-}
-
-// isForgettingGuest reports whether a contract was staged to forget a guest that this installation
-// does not manage, and the controller has not seen that yet.
-func isForgettingGuest(d *client.Deployment, contract *v1alpha1.Contract) bool {
-	if contract.State != v1alpha1.ContractStaged || d.Status.ObservedGeneration >= d.Meta.Generation {
-		return false
-	}
-	managed := slices.ContainsFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract.Name })
-	return !managed && d.ManagedElsewhere() != nil
 }

@@ -99,10 +99,15 @@ func (f *factory) addressed(ctx context.Context, contracts *client.Client, g cli
 
 // reportSlowServer prints a warning unless the caller calls the returned function in time.
 func (f *factory) reportSlowServer() (stop func()) {
+	return f.reportIfSlow("Warning: still waiting for the API server, which may be waiting for an unavailable PDS; to check, run kubectl get atprotorepos")
+}
+
+// reportIfSlow prints a message unless the caller calls the returned function in time.
+func (f *factory) reportIfSlow(message string) (stop func()) {
 	printed := make(chan struct{})
 	timer := time.AfterFunc(slowNoticeDelay, func() {
 		defer close(printed)
-		fmt.Fprintln(f.warnings, "Warning: still waiting for the API server, which may be waiting for an unavailable PDS; to check, run kubectl get atprotorepos")
+		fmt.Fprintln(f.warnings, message)
 	})
 	return func() {
 		if !timer.Stop() {

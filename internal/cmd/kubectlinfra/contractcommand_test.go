@@ -78,7 +78,7 @@ func testRequestOfAnEndedContract(t *testing.T, p plugin) {
 		require.Equal(t, "a=Released b=Staged", states(p.get(t, "ended")))
 	}
 
-	p.run(t, "stage", "ended/a")
+	p.run(t, "stage", "ended/a", "--wait=false")
 	c, err := client.New(p.Config)
 	require.NoError(t, err)
 	unseen := view.AsDeployment(p.get(t, "ended"))

@@ -26,11 +26,11 @@ func testConfirmation(t *testing.T, p plugin) {
 	}{
 		{"stage confirm --all", "\n", unchanged, true, false, 1},
 		{"release confirm vm", "no\n", unchanged, true, false, 1},
-		{"stage confirm vm", "y\n", staged, true, true, 0},
-		{"stage confirm vm --yes", "n\n", staged, false, true, 0},
+		{"stage confirm vm --wait=false", "y\n", staged, true, true, 0},
+		{"stage confirm vm --wait=false --yes", "n\n", staged, false, true, 0},
 		{"stage confirm vm --dry-run=server", "n\n", unchanged, false, true, 0},
 		{"stage confirm idle", "n\n", "vm=Requested idle=Staged", false, false, 0},
-		{"stage confirm vm", "", staged, false, true, 0}, // There is no terminal.
+		{"stage confirm vm --wait=false", "", staged, false, true, 0}, // There is no terminal.
 	} {
 		p.run(t, "request", "confirm", "--all")
 		var out, errOut bytes.Buffer

@@ -375,6 +375,9 @@ func testSkipBackup(t *testing.T, p plugin) {
 	for _, verb := range []string{"release", "stage", "delete"} {
 		g := p.dataGuest(t, "skip-"+verb)
 		args := []string{verb, g.name, "--skip-backup"}
+		if verb == "stage" { // No controller runs.
+			args = append(args, "--wait=false")
+		}
 		if verb == "delete" { // Only the contract is removed, because the Infra has a second one.
 			p.change(t, g.name, func(o *v1alpha1.Infra) { o.Spec.Contracts = append(o.Spec.Contracts, contracts("other")...) })
 			args = []string{verb, g.name + "/db", "--skip-backup", "--wait=false"}

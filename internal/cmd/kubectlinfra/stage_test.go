@@ -1,0 +1,68 @@
+package kubectlinfra
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/provision"
+	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// The manual replaces a guest with stage and request, and has no step between them.
+func TestStageAndRequestReplaceARunningGuest(t *testing.T) {
+	w := newHostWorld(t)
+	award := w.deployWithFile("web", true, nil)
+	for range 3 {
+		w.run(t, "stage", "web")
+		staged := w.get(t, "web")
+		require.Equal(t, staged.Generation, staged.Status.ObservedGeneration, "stage returned before the controller saw the change")
+
+		w.run(t, "request", "web")
+		w.run(t, "wait", "web", "--for=contract/vm=Deployed")
+		w.run(t, "ssh", "web", "--", "test ! -e file && touch file")
+		next := w.get(t, "web").Status.Guests[0].Award
+		require.NotEqual(t, award, next)
+		award = next
+	}
+}
+
+// The change is saved before the wait begins, so only an interruption makes the command fail.
+func TestStageWarnsIfItCannotWaitForTheController(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+	t.Cleanup(server.Close)
+	c, err := client.New(&rest.Config{Host: server.URL})
+	require.NoError(t, err)
+	infra := &v1alpha1.Infra{}
+	infra.Name = "web"
+	infra.Generation = 2
+	infra.Status.Contracts = []v1alpha1.ContractStatus{{Name: "vm", Phase: v1alpha1.ContractPhaseDeployed}}
+	var warnings strings.Builder
+	f := &factory{warnings: &warnings}
+
+	require.NoError(t, f.awaitStaging(t.Context(), c, view.AsDeployment(infra), []string{"vm"}))
+	require.Regexp(t, "^Warning: .*ask your administrator.*a request can cancel the staging", warnings.String())
+
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.ErrorContains(t, f.awaitStaging(interrupted, c, view.AsDeployment(infra), []string{"vm"}), "the change is saved")
+}
+
+// A deployment that no longer exists has no staging that the controller could miss.
+func testDeletedAfterStaging(t *testing.T, p plugin) {
+	staged := p.create(t, "staged-and-deleted", contracts("vm")...)
+	staged.Status.Contracts = []v1alpha1.ContractStatus{{Name: "vm", Phase: v1alpha1.ContractPhaseDeployed}}
+	p.run(t, "delete", staged.Name)
+	c, err := client.New(p.Config)
+	require.NoError(t, err)
+
+	require.NoError(t, provision.AwaitStagingObserved(t.Context(), c, view.AsDeployment(staged), []string{"vm"}))
+}
