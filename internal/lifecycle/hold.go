@@ -303,8 +303,12 @@ func (o *Observed) mayBeForeignJob() bool {
 	return o.Evidence != nil && o.Evidence.ForeignJob
 }
 
-// decideDisplayOnly sets only the conditions, so that the record's status is not overwritten.
+// decideDisplayOnly sets the conditions, and keeps the status of the contracts, so that the record's
+// status is not overwritten. The exception is a staged contract that no other executor runs.
 func (o *Observed) decideDisplayOnly() Decision {
+	if !o.observer() && !o.mayBeForeignJob() {
+		o.resetStaged()
+	}
 	d := o.Deployment
 	results := o.displayedResults()
 	out := Decision{Status: d.Status, results: results}
@@ -319,6 +323,19 @@ func (o *Observed) decideDisplayOnly() Decision {
 		out.RequeueAt = d.Status.ExpiresAt.Time
 	}
 	return out
+}
+
+// resetStaged resets the phase of the contracts that were staged, although another contract keeps the
+// deployment on hold. A user can therefore stage and request one contract at a time.
+func (o *Observed) resetStaged() {
+	d := o.Deployment
+	for i := range d.Spec.Contracts {
+		c := &d.Spec.Contracts[i]
+		last := d.lastPhase(c.Name)
+		if modeLive.want(c) == wantStaged && (active(last) || terminal(last)) {
+			o.reset(c.Name, &v1alpha1.ContractStatus{Name: c.Name, Phase: v1alpha1.ContractPhaseStaged})
+		}
+	}
 }
 
 // displayedResults returns the results of a deployment whose contracts keep their status.

@@ -103,3 +103,29 @@ func TestExpiredJobOfOtherSoftwareStays(t *testing.T) {
 		}
 	}
 }
+
+func TestStagingResetsAContractWhileAnotherOneIsOnHold(t *testing.T) {
+	for name, c := range map[string]struct {
+		phase    v1alpha1.ContractPhase
+		evidence recovery.Evidence
+		want     v1alpha1.ContractPhase
+	}{
+		"unknown guest":         {phase: "Deployed", want: "Staged"},
+		"released orphan":       {phase: "Released", want: "Staged"},
+		"another executor":      {phase: "Deployed", evidence: recovery.Evidence{OtherExecutor: true}, want: "Deployed"},
+		"job of other software": {phase: "Deployed", evidence: recovery.Evidence{ForeignJob: true}, want: "Deployed"},
+	} {
+		d := infra(v1alpha1.ContractStaged).withPhase(c.phase)
+		d.Spec.Record = &v1alpha1.RecordBinding{}
+		d.Status.Record = &v1alpha1.RecordStatus{URI: "at://did:plc:a/computer.socialweb.infra/web"}
+		back := v1alpha1.ContractStatus{Name: "back", Phase: v1alpha1.ContractPhaseDeployed, Winner: "did:plc:b"}
+		d.Spec.Contracts = append(d.Spec.Contracts, v1alpha1.Contract{Name: "back", State: v1alpha1.ContractRequested})
+		d.Status.Contracts = append(d.Status.Contracts, back)
+
+		decision := Decide(&Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true, Claimed: true}, Listed: true, Evidence: &c.evidence})
+
+		require.ElementsMatch(t, []v1alpha1.ContractStatus{{Name: "front", Phase: c.want}, back}, decision.Status.Contracts, name)
+		require.Empty(t, decision.Actions, name)
+		require.Equal(t, !c.evidence.OtherExecutor, meta.IsStatusConditionTrue(decision.Status.Conditions, v1alpha1.ConditionOnHold), name)
+	}
+}

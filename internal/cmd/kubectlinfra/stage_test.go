@@ -34,6 +34,26 @@ func TestStageAndRequestReplaceARunningGuest(t *testing.T) {
 	}
 }
 
+// The status names two guests that the store does not have. The manual ends such a hold for one contract at a time.
+func TestAHoldEndsIfItsContractsAreStagedOneAtATime(t *testing.T) {
+	w := newHostWorld(t)
+	w.offline(func() {
+		w.create(t, "web", v1alpha1.Contract{Name: "front", State: v1alpha1.ContractRequested}, v1alpha1.Contract{Name: "back", State: v1alpha1.ContractRequested})
+		w.observe(t, "web", func(s *v1alpha1.InfraStatus) {
+			s.Contracts = []v1alpha1.ContractStatus{{Name: "front", Phase: v1alpha1.ContractPhaseDeployed}, {Name: "back", Phase: v1alpha1.ContractPhaseDeployed}}
+		})
+	})
+	w.awaitCondition(t, "web", v1alpha1.ConditionOnHold)
+
+	for _, contract := range []string{"web/front", "web/back"} {
+		w.run(t, "stage", contract)
+		w.run(t, "request", contract)
+	}
+
+	w.awaitCondition(t, "web", v1alpha1.ConditionReady)
+	require.Len(t, w.get(t, "web").Status.Guests, 2)
+}
+
 // The change is saved before the wait begins, so only an interruption makes the command fail.
 func TestStageWarnsIfItCannotWaitForTheController(t *testing.T) {
 	t.Parallel()
