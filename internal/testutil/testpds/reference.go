@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -97,7 +98,7 @@ func OpenReference(o Options) (*Server, error) {
 	p := &process{done: make(chan struct{})}
 	p.cmd = exec.Command(node, append(o.args(), ports...)...)
 	p.cmd.Dir = dir
-	p.cmd.Env = append(os.Environ(), "NODE_NO_WARNINGS=1")
+	p.cmd.Env = environment(isBenchmarking())
 	p.cmd.Stderr = &p.stderr
 	stdin, err := p.cmd.StdinPipe() // the child exits when this pipe closes with the test process
 	if err != nil {
@@ -133,6 +134,20 @@ func OpenReference(o Options) (*Server, error) {
 	}
 	s.Stop, s.Kill = p.stop, p.kill
 	return s, nil
+}
+
+// environment returns the environment of the reference PDS. The PDS calls fsync on its only thread
+// for every write, so a busy disk delays all requests until they time out. Without fsync, the data
+// still survives SIGKILL.
+func environment(fsync bool) []string {
+	return append(os.Environ(), "NODE_NO_WARNINGS=1", "SQLITE_FSYNC="+strconv.FormatBool(fsync))
+}
+
+// isBenchmarking reports whether this process runs benchmarks. They measure a PDS that calls fsync,
+// as a deployed one does.
+func isBenchmarking() bool {
+	pattern := flag.Lookup("test.bench")
+	return pattern != nil && pattern.Value.String() != ""
 }
 
 // args returns the arguments for start-pds.mjs.

@@ -2,9 +2,33 @@ package testpds
 
 import (
 	"net/http"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
+
+func TestReferenceCallsFsyncOnlyOnRequest(t *testing.T) {
+	NeedReference(t)
+	dir, err := referencePath()
+	require.NoError(t, err)
+	const script = `
+		const Database = require('better-sqlite3')
+		const db = new Database(process.argv[1])
+		db.pragma('journal_mode = WAL')
+		console.log(db.pragma('synchronous', { simple: true }))`
+	const off, full = "0\n", "2\n"
+	for fsync, want := range map[bool]string{false: off, true: full} {
+		cmd := exec.CommandContext(t.Context(), nodePath(dir), "--eval", script, filepath.Join(t.TempDir(), "store.sqlite"))
+		cmd.Dir = dir
+		cmd.Env = environment(fsync)
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		require.Equal(t, want, string(out), "PRAGMA synchronous with fsync = %t", fsync)
+	}
+}
 
 // TestReferenceSurvivesKill checks that accounts, records and DID documents survive SIGKILL and a
 // restart with the same data.

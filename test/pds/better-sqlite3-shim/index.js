@@ -43,6 +43,7 @@ class Database {
     this.name = filename
     this.open = true
     wrap(() => { this.db = new DatabaseSync(filename, { timeout: opts.timeout ?? 5000, readOnly: !!opts.readonly }) })
+    if (process.env.SQLITE_FSYNC === 'false') this.pragma('synchronous = OFF')
   }
   prepare(sql) { return wrap(() => new Statement(this.db.prepare(sql), sql)) }
   exec(sql) { wrap(() => this.db.exec(sql)); return this }
