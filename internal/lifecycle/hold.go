@@ -360,9 +360,11 @@ func (o *Observed) reportHold(out *Decision) {
 	case len(o.unknown) == 0:
 		meta.RemoveStatusCondition(&out.Status.Conditions, v1alpha1.ConditionOnHold)
 	default:
+		object := strings.ToLower(d.Kind) + "/" + d.Name
 		message := fmt.Sprintf("the repository shows guests that this installation does not manage: %s. "+
-			"Run `kubectl infra adopt %s/%s CONTRACT` to use a guest again. If `kubectl infra orphans` lists none, run `kubectl infra stage` to forget it",
-			joinNames(slices.Clone(o.unknown)), strings.ToLower(d.Kind), d.Name)
+			"Run `kubectl infra adopt %s CONTRACT` to use a guest again. If `kubectl infra orphans` lists none, "+
+			"run `kubectl infra stage %s CONTRACT` to forget it, and then request the contract again",
+			joinNames(slices.Clone(o.unknown)), object, object)
 		meta.SetStatusCondition(&out.Status.Conditions, condition(v1alpha1.ConditionOnHold, true, v1alpha1.ReasonUnknownGuest, cmp.Or(hiddenRecordRemedy(d), message), d.Generation, o.Now))
 		if at := o.Now.Add(recheckHold); out.RequeueAt.IsZero() || at.Before(out.RequeueAt) {
 			out.RequeueAt = at

@@ -33,7 +33,7 @@ func AwaitStagingObserved(ctx context.Context, c *client.Client, d *client.Deplo
 	case err == nil, client.IsAbsent(err): // Staging a contract can end an EphemeralInfra.
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("the controller has not seen the change of %s yet: check that the controller runs", d.Describe())
+		return fmt.Errorf("the controller has not confirmed the change of %s yet: check that the API server and the controller run", d.Describe())
 	default:
 		return err
 	}

@@ -46,7 +46,7 @@ func TestStagingWaitsOnlyIfTheControllerCouldMissIt(t *testing.T) {
 
 			err := AwaitStagingObserved(ctx, c, view.AsDeployment(infra), []string{"front"})
 			if test.waits {
-				require.ErrorContains(t, err, "check that the controller runs")
+				require.ErrorContains(t, err, "check that the API server and the controller run")
 			} else {
 				require.NoError(t, err)
 			}

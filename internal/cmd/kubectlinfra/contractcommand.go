@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/client"
@@ -168,6 +169,9 @@ func (m *contractCommand) warn(d *client.Deployment, contracts []string, release
 	}
 	if m.name != "request" {
 		return
+	}
+	if meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold) {
+		fmt.Fprintf(m.Err, "Warning: no guest is requested while %s is on hold: %s\n", d.Describe(), d.ConditionMessage(v1alpha1.ConditionOnHold))
 	}
 	for _, name := range contracts {
 		releasing := d.PhaseOf(name) == v1alpha1.ContractPhaseReleasing && !d.AwaitsGuest(name) // A staged contract gets a new guest.

@@ -2,6 +2,7 @@ package kubectlinfra
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -37,7 +38,7 @@ func (f *factory) awaitStaging(ctx context.Context, c *client.Client, d *client.
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("the change is saved, but the controller may not have seen it yet: %w", ctx.Err())
+		return &exit{code: interrupted, err: errors.New("interrupted: the change is saved, but the controller may not have seen it yet; before a request, run the command again")}
 	default:
 		fmt.Fprintf(f.warnings, "Warning: %v; the change is saved, but a request can cancel the staging until the controller has seen it\n", err)
 		return nil

@@ -45,10 +45,16 @@ func TestAHoldEndsIfItsContractsAreStagedOneAtATime(t *testing.T) {
 	})
 	w.awaitCondition(t, "web", v1alpha1.ConditionOnHold)
 
-	for _, contract := range []string{"web/front", "web/back"} {
-		w.run(t, "stage", contract)
-		w.run(t, "request", contract)
-	}
+	w.run(t, "stage", "web/front")
+	first := w.do(t.Context(), "request", "web/front")
+	require.Zero(t, first.code, first.err)
+	require.Regexp(t, "^Warning: no guest is requested while infra web is on hold: .* does not manage: back\\.", first.err)
+	require.Contains(t, first.err, "`kubectl infra stage infra/web CONTRACT`")
+
+	w.run(t, "stage", "infra/web", "back")
+	last := w.do(t.Context(), "request", "web/back")
+	require.Zero(t, last.code, last.err)
+	require.Empty(t, last.err)
 
 	w.awaitCondition(t, "web", v1alpha1.ConditionReady)
 	require.Len(t, w.get(t, "web").Status.Guests, 2)
@@ -71,9 +77,13 @@ func TestStageWarnsIfItCannotWaitForTheController(t *testing.T) {
 	require.NoError(t, f.awaitStaging(t.Context(), c, view.AsDeployment(infra), []string{"vm"}))
 	require.Regexp(t, "^Warning: .*ask your administrator.*a request can cancel the staging", warnings.String())
 
-	interrupted, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorContains(t, f.awaitStaging(interrupted, c, view.AsDeployment(infra), []string{"vm"}), "the change is saved")
+	err = f.awaitStaging(canceled, c, view.AsDeployment(infra), []string{"vm"})
+	var stopped *exit
+	require.ErrorAs(t, err, &stopped)
+	require.Equal(t, interrupted, stopped.code)
+	require.Regexp(t, "^interrupted: the change is saved.*run the command again", err.Error())
 }
 
 // A deployment that no longer exists has no staging that the controller could miss.
