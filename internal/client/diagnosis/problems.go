@@ -24,16 +24,30 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// ReadWorkspace reads a workspace from the server's cache, so that an outage of a PDS hides nothing. The
-// second client is for the cluster that serves ComputeContracts.
+// ReadWorkspace reads a workspace. The deployments come from the server's cache, so that an outage of a PDS
+// hides nothing. The other kinds do not, because the cache can lack a failure that a command has just reported.
+// The second client is for the cluster that serves ComputeContracts.
 func ReadWorkspace(ctx context.Context, c, contracts *client.Client) *problem.Workspace {
 	w := problem.NewWorkspace()
+	outages := map[*client.Client]error{}
 	for _, k := range slices.Concat([]*client.Kind{client.AtprotoRepos}, problem.RentingKinds, problem.HostingKinds) {
 		source := c
 		if k == client.ComputeContracts {
 			source = contracts
 		}
-		w.AddError(k, source.FailFast().Each(ctx, k, metav1.ListOptions{ResourceVersion: "0"}, w.Add))
+		var err error
+		switch {
+		case k.IsDeployment():
+			err = source.FailFast().Each(ctx, k, metav1.ListOptions{ResourceVersion: "0"}, w.Add)
+		case outages[source] != nil:
+			err = outages[source] // Another request to the same store would wait for another timeout.
+		default:
+			err = source.FailFast().Each(ctx, k, metav1.ListOptions{}, w.Add)
+			if client.IsOutage(err) {
+				outages[source] = err
+			}
+		}
+		w.AddError(k, err)
 	}
 	return w
 }
