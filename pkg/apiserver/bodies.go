@@ -19,6 +19,7 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/handlers/responsewriters"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
+	"socialweb.computer/infra-apiserver/internal/storage/repostore"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
 )
@@ -42,6 +43,9 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 		}
 		if info.Subresource == "" && (info.Resource == "infras" || info.Resource == "ephemeralinfras") {
 			r = r.WithContext(deployment.WithBody(r.Context(), body))
+			if patch && patchesOnlyOwnership(body) {
+				r = r.WithContext(repostore.TrustView(r.Context()))
+			}
 		}
 		canonical, err := canonicalQuantities(body)
 		if err != nil {

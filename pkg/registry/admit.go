@@ -78,6 +78,7 @@ func (k Kind) withBeforeUpdate(validate rest.ValidateObjectUpdateFunc, o *metav1
 
 // Update implements part of rest.StandardStorage.
 func (r *REST) Update(ctx context.Context, name string, info rest.UpdatedObjectInfo, create rest.ValidateObjectFunc, update rest.ValidateObjectUpdateFunc, forceCreate bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
+	ctx, info = r.kind.exemptOwnership(ctx, info)
 	ctx, v := r.kind.withAdmission(ctx)
 	create, update = r.withDryRunCheck(v.beforeCreate(create), o.DryRun), r.withDryRunUpdateCheck(v.beforeUpdate(update), o.DryRun)
 	var sent runtime.Object // A server-side apply can create the object.

@@ -11,6 +11,7 @@
 //	apiserver.withQuotas      only ManagedDeployments: writes the TenantQuota in the same transaction
 //	repostore.dryRunStorage   evaluates a dry run against the record
 //	watchresume               resumes a watch that is older than the cache from etcd's history
+//	repostore.oneNameStorage  only Infras and EphemeralInfras: limits the barrier of a list for one name
 //	repostore.oldEtcdStorage  bypasses the cache where an old etcd cannot keep it current
 //	cacher.CacheDelegator     the upstream watch cache
 //	repostore.Store           only Infras and EphemeralInfras: reads and writes the record at the PDS

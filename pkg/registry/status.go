@@ -9,6 +9,8 @@ import (
 	genericregistry "k8s.io/apiserver/pkg/registry/generic/registry"
 	"k8s.io/apiserver/pkg/registry/rest"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+
+	"socialweb.computer/infra-apiserver/internal/storage/repostore"
 )
 
 // statusStrategy is the update strategy of the status subresource.
@@ -76,9 +78,10 @@ func (r *StatusREST) Get(ctx context.Context, name string, o *metav1.GetOptions)
 	return r.store.Get(ctx, name, o)
 }
 
-// Update implements rest.Updater. It never creates an object, not even for a server-side apply.
+// Update implements rest.Updater. It never creates an object, not even for a server-side apply. The
+// server is authoritative for the status, so the update does not depend on the record.
 func (r *StatusREST) Update(ctx context.Context, name string, obj rest.UpdatedObjectInfo, create rest.ValidateObjectFunc, update rest.ValidateObjectUpdateFunc, _ bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
-	return r.store.Update(ctx, name, obj, create, r.kind.withBeforeUpdate(update, o), false, o)
+	return r.store.Update(repostore.TrustView(ctx), name, obj, create, r.kind.withBeforeUpdate(update, o), false, o)
 }
 
 // GetResetFields implements rest.ResetFieldsStrategy.

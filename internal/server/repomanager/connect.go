@@ -204,6 +204,7 @@ func (m *Manager) expect(k key, r *repo, obj *v1alpha1.AtprotoRepo, reason error
 	m.Hub.ExpectRepo(repostore.ExpectedRepo{
 		Workspace: k.workspace, Name: k.name, DID: a.did, Reason: text,
 		Served:     (obj.Spec.Default || m.collected(k)) && obj.Status.IngestedRev != "" && obj.DeletionTimestamp == nil,
+		Secondary:  !obj.Spec.Default,
 		StaleReads: obj.Spec.StaleReads == v1alpha1.StaleReadsAllow,
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apiserver/pkg/warning"
 	"k8s.io/utils/ptr"
 
@@ -22,27 +23,86 @@ import (
 // barrier waits until the views in the request's workspace are up to date. The views must include
 // every commit that was made before the call (invariant I7 in doc.go). barrier does nothing for the
 // wildcard workspace. It also does nothing for internal callers, which have no workspace.
-func (h *Hub) barrier(ctx context.Context) (err error) {
+func (h *Hub) barrier(ctx context.Context) error {
 	ws, ok := workspaces.From(ctx)
 	if !ok || ws == workspaces.All {
 		return nil
 	}
+	if one, ok := ctx.Value(oneNameKey{}).(oneName); ok {
+		_, err := one.store.current(ctx, one.ref)
+		return err
+	}
+	unread, err := h.await(ctx, ws, h.mountsIn(ws), h.expectedIn(ws))
+	if err != nil {
+		return err
+	}
+	return h.requireViews(ctx, ws, unread)
+}
+
+// await waits for some of a workspace's repositories. It returns all other repositories, and those
+// that the read continues without.
+func (h *Hub) await(ctx context.Context, ws string, mounts []*mount, expected []ExpectedRepo) (unread []unreadRepo, err error) {
 	ctx, span := h.db.Span(ctx, "barrier", objectdb.WorkspaceAttribute.String(ws))
 	defer func(begin time.Time) {
 		metrics.BarrierWait(h.clock.Since(begin), err)
 		span.End(kindOf(err))
 	}(h.clock.Now())
 	if err := h.mountsLoaded(); err != nil {
-		return err
+		return nil, err
 	}
+	current := make([]string, len(mounts)) // the DIDs of the repositories that have been read
 	g, gctx := errgroup.WithContext(ctx)
-	for _, m := range h.mountsIn(ws) {
-		g.Go(func() error { return h.staleOr(ctx, m, m.barrier(gctx)) })
+	for i, m := range mounts {
+		g.Go(func() error {
+			err := m.barrierForRead(gctx)
+			if err == nil && m.Access != AccessNone {
+				current[i] = m.Repo.DID()
+			}
+			return h.staleOr(ctx, m, err)
+		})
 	}
-	for _, r := range h.expectedIn(ws) {
+	for _, r := range expected {
 		g.Go(func() error { return h.barrierExpected(ctx, r) })
 	}
-	return g.Wait()
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	return h.reposExcept(ws, sets.New(current...)), nil
+}
+
+// reposExcept lists the repositories of a workspace, except for those of the given accounts.
+func (h *Hub) reposExcept(ws string, dids sets.Set[string]) (out []unreadRepo) {
+	best := map[string]*mount{}
+	for _, m := range h.mountsIn(ws) {
+		if did := m.Repo.DID(); !dids.Has(did) && m.outranks(best[did]) {
+			best[did] = m
+		}
+	}
+	for did, m := range best {
+		out = append(out, unreadRepo{m.Name, did, m})
+	}
+	for _, r := range h.expectedIn(ws) {
+		out = append(out, unreadRepo{name: r.Name, did: r.DID})
+	}
+	return out
+}
+
+// staleReadTimeout is how long a read waits for a repository that allows stale reads. It is long
+// enough for the first resync of a large repository, and well below the timeout of a request.
+const staleReadTimeout = 20 * time.Second
+
+// barrierForRead is like barrier, but does not let a PDS delay a read that can do without it.
+func (m *mount) barrierForRead(ctx context.Context) error {
+	if !m.StaleReads {
+		return m.barrier(ctx)
+	}
+	timeout := staleReadTimeout
+	if m.knownOutage() != nil {
+		timeout = m.hub.checkTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return m.barrier(ctx)
 }
 
 // staleOr converts a repository's error into a warning if the AtprotoRepo allows stale reads.

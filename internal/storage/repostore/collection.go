@@ -23,10 +23,13 @@ type Collection struct {
 	// also counts if a user bound it explicitly. At the limit, no more children are created. The
 	// limit does not apply to the default repository.
 	MaxItems int
+	// NamePrefix begins the name of each new child. It does not apply to the default repository.
+	NamePrefix string
 }
 
 func (c Collection) same(o Collection) bool {
-	return c.Owner.UID == o.Owner.UID && c.Owner.Name == o.Owner.Name && c.Label == o.Label && c.Value == o.Value && c.MaxItems == o.MaxItems
+	return c.Owner.UID == o.Owner.UID && c.Owner.Name == o.Owner.Name && c.Label == o.Label && c.Value == o.Value &&
+		c.MaxItems == o.MaxItems && c.NamePrefix == o.NamePrefix
 }
 
 // adopt makes obj a child.
@@ -82,6 +85,16 @@ func (h *Hub) setCollectionLocked(at collectionKey, c *Collection) {
 	}
 }
 
+// collectionOf returns the collection from SetCollection, or nil if there is none.
+func (h *Hub) collectionOf(at collectionKey) *Collection {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if c, ok := h.collections[at]; ok {
+		return &c
+	}
+	return nil
+}
+
 // collectedLocked returns the initial collections of a new mount.
 func (h *Hub) collectedLocked(workspace, repo string) map[string]*mountedCollection {
 	out := map[string]*mountedCollection{}
@@ -112,7 +125,7 @@ func (m *mount) collect(nsid string, c *Collection) {
 		m.progress.RequestResync("a collection was mounted")
 	case !old.same(*c):
 		old.Collection = *c
-		m.progress.Wake() // The limit may have been raised.
+		m.progress.Wake() // The limit may have been raised, or the new prefix may end a conflict.
 	}
 }
 

@@ -149,8 +149,8 @@ func (s *Store) occupied(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 	switch {
 	case err != nil:
 		return err
-	case sn.Identity != nil && sn.Identity.Name != ref.Name:
-		return servedAlready(uri, sn.Identity)
+	case sn.BoundElsewhere(ref):
+		return s.stillServed(ctx, ref, uri, sn.Identity)
 	case sn.Identity != nil, sn.Intent != nil, m.Default && !sn.Exists():
 		return nil
 	}
@@ -159,6 +159,18 @@ func (s *Store) occupied(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 		return err
 	}
 	return fmt.Errorf("%w: %s exists; set spec.record.uri to it to bind it", ErrBinding, uri)
+}
+
+// stillServed returns an error unless the object with the identity id has ended with its record.
+func (s *Store) stillServed(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, id *objectdb.Identity) error {
+	if _, err := s.current(ctx, objectdb.RefOf(s.db.ResourcePrefix, ref.Workspace, id.Name)); err != nil {
+		return err
+	}
+	_, sn, err := s.db.ReadByRecord(ctx, ref.Workspace, uri, &ref)
+	if err != nil || !sn.BoundElsewhere(ref) {
+		return err
+	}
+	return servedAlready(uri, sn.Identity)
 }
 
 func servedAlready(uri objectdb.URI, id *objectdb.Identity) error {
@@ -253,7 +265,7 @@ func (s *Store) follow(ctx context.Context, ref objectdb.Ref, v objectdb.View, m
 // if another object is already bound to that record.
 func (s *Store) bindView(ctx context.Context, m *mount, ref objectdb.Ref, v objectdb.View, uri objectdb.URI, obj runtime.Object, st objectdb.Stamp, g objectdb.Guard, out runtime.Object) error {
 	ok, err := s.hub.binding(ctx, m, func(notClosing clientv3.Cmp) (bool, error) {
-		g.Also = append(append(g.Also, notClosing), s.db.Unbound(ref.Workspace, uri)...)
+		g.Also = append(append(g.Also, notClosing), s.db.Unbound(ref.Workspace, uri, g)...)
 		err := s.db.PutView(ctx, ref, v, obj, st, g, out)
 		if errors.Is(err, objectdb.ErrMoved) {
 			return false, nil

@@ -85,7 +85,11 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, DryRunner), se
 			return nil, nil, err
 		}
 		var once sync.Once
-		resuming := watchresume.New(oldEtcdStorage{delegator, store}, h.db.Etcd, c.Prefix+strings.TrimSuffix(resourcePrefix, "/")+"/")
+		var front storage.Interface = oldEtcdStorage{delegator, store}
+		if records, ok := dryRunner.(*Store); ok {
+			front = oneNameStorage{front, records}
+		}
+		resuming := watchresume.New(front, h.db.Etcd, c.Prefix+strings.TrimSuffix(resourcePrefix, "/")+"/")
 		return dryRunStorage{resuming, dryRunner}, func() {
 			once.Do(func() {
 				stop()

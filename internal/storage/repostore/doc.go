@@ -8,8 +8,9 @@
 // A PATCH takes these steps (update.go, publicwrite.go):
 //
 //  1. GuaranteedUpdate reads the view and passes it to the caller's update function.
-//  2. A private write, such as a change to labels or status, ends here with one etcd transaction. A
-//     public write changes the record's declaration, and continues with step 3.
+//  2. A private write, such as a change to labels, checks that the record still matches the view,
+//     and ends here with one etcd transaction. A public write changes the record's declaration, and
+//     continues with step 3.
 //  3. The write waits for its turn. TakeIntent then locks the record with an etcd key, called an
 //     intent. The intent contains everything that is needed to finish the write. If the replica
 //     that owns the intent crashes, any other replica can finish the write.
@@ -19,23 +20,23 @@
 //     ordinary etcd change and notifies watchers.
 //  6. The event for the commit arrives. The view is already up to date.
 //
-// If step 4 conflicts, the record is ingested and the write restarts at step 1.
+// If the record has moved in step 2 or 4, it is ingested and the write restarts at step 1.
 //
 // Suggested reading order:
 //
 //   - objectdb: the data in etcd, and the transactions that write it
 //   - mapping: conversion between objects and records
 //   - hub.go, store.go, decorator.go: per-process state, per-kind storage, and its wrappers
-//   - update.go, create.go, delete.go, publicwrite.go, conflict.go: the write path
+//   - update.go, create.go, delete.go, publicwrite.go, conflict.go, recordcheck.go: the write path
 //   - writeorder.go, writequeue, writebudget.go: the order and priority of concurrent writes
 //   - backlog: pending work for a repository
 //   - mounts.go, mount.go, mountloop.go, unmounted.go: mounted repositories, and those that cannot be mounted yet
 //   - ingest.go, settle.go, newobject.go, rebuild.go: updating a view from its record
-//   - read.go, barrier.go, resync.go: the read path, and ingest progress
-//   - collection.go, quota.go, members.go: which records appear as objects
+//   - read.go, barrier.go, onename.go, lostviews.go, resync.go: the read path, and ingest progress
+//   - collection.go, names.go, quota.go, members.go: which records appear as objects, and under which names
 //   - publisher.go, finalstatus.go: writing the observed status to the record
 //   - executor.go, hold.go: second installations, and changes to records that must not end guests
-//   - errors.go, etcdoutage.go: sentinel errors and their mapping to API errors
+//   - errors.go, etcdoutage.go, pdsoutage.go: sentinel errors, their mapping to API errors, and outages
 //
 // The code refers to these invariants where it enforces them:
 //
@@ -52,6 +53,9 @@
 //   - I6: A view's rev never decreases.
 //   - I7: A consistent read either fails, or reflects every commit that was made before the read
 //     began.
+//   - I8: The result of an update, including a refusal, reflects every commit that was made before
+//     the update began. Either a swap or a check of the record proves that. There are two
+//     exceptions: an update that is marked with TrustView, and one that warns of an outage.
 //
 // TestSchedules interleaves two replicas, clients, an external editor and crashes in a seeded
 // order. It then checks that the histories of etcd and the repository satisfy these invariants.

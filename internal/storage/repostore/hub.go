@@ -36,6 +36,8 @@ type HubConfig struct {
 	IntentTerm time.Duration
 	// PutTimeout limits one write to the PDS. The default is 10 s.
 	PutTimeout time.Duration
+	// CheckTimeout is how long a request waits for a PDS that it can do without. The default is 2 s.
+	CheckTimeout time.Duration
 	// EventWait is how long the barrier waits for missing events before it fetches the changes
 	// itself. The default is 30 ms.
 	EventWait time.Duration
@@ -65,6 +67,7 @@ type Hub struct {
 	replica      string
 	intentTerm   time.Duration
 	putTimeout   time.Duration
+	checkTimeout time.Duration
 	eventWait    time.Duration
 	publishDelay time.Duration
 	idlePollRate float64
@@ -120,7 +123,8 @@ type Hub struct {
 func NewHub(c HubConfig) *Hub {
 	h := &Hub{
 		clock: c.Clock, replica: c.Replica,
-		intentTerm: c.IntentTerm, putTimeout: c.PutTimeout, eventWait: c.EventWait, publishDelay: c.PublishDelay, idlePollRate: c.LookRate,
+		intentTerm: c.IntentTerm, putTimeout: c.PutTimeout, checkTimeout: c.CheckTimeout,
+		eventWait: c.EventWait, publishDelay: c.PublishDelay, idlePollRate: c.LookRate,
 		quota: c.Quota, safeguards: c.Safeguards,
 		mounts: map[string]map[string]*mount{}, defaults: map[string]map[string]bool{}, remounted: backlog.NewRemounted(),
 	}
@@ -129,6 +133,7 @@ func NewHub(c HubConfig) *Hub {
 	}
 	defaultTo(&h.intentTerm, 15*time.Second)
 	defaultTo(&h.putTimeout, 10*time.Second)
+	defaultTo(&h.checkTimeout, 2*time.Second)
 	defaultTo(&h.eventWait, 30*time.Millisecond)
 	defaultTo(&h.publishDelay, 500*time.Millisecond)
 	h.db = objectdb.New(objectdb.Config{

@@ -80,11 +80,11 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 		return s.settleWithoutAccess(ctx, m, uri, o)
 	}
 	s.hub.step("ingest.before-look")
-	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
+	ref, sn, err := s.readForIngest(ctx, m, uri, o.object)
 	if err != nil {
 		return err
 	}
-	settling := sn.Intent != nil && sn.Intent.URI == uri.String()
+	settling := sn.Writes(uri)
 	if sn.Exists() && sn.Stamp.URI != uri.String() && !settling {
 		return s.ingestElsewhere(ctx, m, uri, ref, sn)
 	}

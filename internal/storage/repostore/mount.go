@@ -15,7 +15,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
-	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
@@ -48,6 +47,7 @@ type mount struct {
 
 	mu             sync.Mutex // guards the fields below
 	err            error      // the error of the last call to the PDS
+	outage         error      // see pdsoutage.go
 	inactive       bool       // the account is deactivated or taken down
 	accountChanged time.Time  // the time of the last account or identity event
 	head           string
@@ -107,7 +107,7 @@ func (m *mount) catchUp(ctx context.Context) error {
 		return err
 	}
 	for key := range m.deferredKeys() {
-		if blocked, err := m.blocked(ctx, key); err != nil || blocked {
+		if free, err := m.needsIngest(ctx, key); err != nil || !free {
 			continue // The next round checks the record again.
 		}
 		todo = append(todo, backlog.Task{Key: key})
@@ -152,7 +152,7 @@ func (m *mount) noteResponse(head string, err error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.err = err
+	m.err, m.outage = err, outageIn(err)
 	if err == nil {
 		m.inactive = false
 	} else if errors.Is(err, atproto.ErrRepoInactive) {
@@ -184,48 +184,4 @@ func (m *mount) state() RepoState {
 		st.Err, st.Reachable = atproto.ErrRepoInactive, false
 	}
 	return st
-}
-
-// deferKey remembers a record whose name belongs to another object. The record cannot be served
-// until that object is deleted.
-func (m *mount) deferKey(key atproto.Key) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.deferred[key] = true
-}
-
-func (m *mount) undefer(key atproto.Key, uri string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.deferred, key)
-	delete(m.conflicts, uri)
-	m.overLimit[key.Collection].Remove(key)
-}
-
-func (m *mount) deferredKeys() map[atproto.Key]bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return maps.Clone(m.deferred)
-}
-
-// blocked reports whether the name of a deferred record still belongs to another object. It reads
-// only etcd, so deferred records cause no PDS requests. It need not check that the record still
-// exists, because an event would report the record's deletion.
-func (m *mount) blocked(ctx context.Context, key atproto.Key) (bool, error) {
-	s := m.hub.storeFor(key.Collection)
-	if s == nil {
-		return true, nil
-	}
-	uri := objectdb.URIOf(m.Repo.DID(), key)
-	_, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, nil)
-	return sn.Exists() && (sn.Stamp.URI != uri.String() || sn.Stamp.Orphaned()), err
-}
-
-// conflict remembers a record whose name is used by another object.
-func (m *mount) conflict(key atproto.Key, uri, name string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.conflicts[uri] = name
-	m.deferred[key] = true
-	m.overLimit[key.Collection].Remove(key) // The record now waits for its name, not for capacity.
 }

@@ -115,6 +115,9 @@ func (m *mount) run() {
 		default:
 		}
 		err := m.catchUp(ctx)
+		if err == nil {
+			err = m.retestOutage(ctx)
+		}
 		if ctx.Err() != nil {
 			break
 		}
@@ -183,9 +186,9 @@ func (m *mount) idle() bool {
 	return m.loop.ctx != nil && !m.loop.running
 }
 
-// hasWork reports whether catchUp has anything to do.
+// hasWork reports whether the mount's goroutine has anything to do.
 func (m *mount) hasWork() bool {
-	return m.progress.HasPending() || m.waits()
+	return m.progress.HasPending() || m.waits() || m.knownOutage() != nil
 }
 
 // waits reports whether any record waits for a free name or for capacity.

@@ -111,12 +111,15 @@ func (h *Hub) mountNamed(ws, name string) *mount {
 func (h *Hub) mountOf(ws, did string) *mount {
 	var best *mount
 	for _, m := range h.mountsIn(ws) {
-		if m.Repo.DID() == did && (best == nil || m.rank() > best.rank()) {
+		if m.Repo.DID() == did && m.outranks(best) {
 			best = m
 		}
 	}
 	return best
 }
+
+// outranks reports whether m is preferred to another mount of its account, which may be nil.
+func (m *mount) outranks(other *mount) bool { return other == nil || m.rank() > other.rank() }
 
 func (r MountedRepo) rank() int {
 	n := map[Access]int{AccessRead: 2, AccessReadWrite: 4}[r.Access]

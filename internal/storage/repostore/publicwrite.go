@@ -62,7 +62,7 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 	var ok bool
 	if w.op == objectdb.OpCreate {
 		ok, err = s.hub.binding(ctx, w.mount, func(notClosing clientv3.Cmp) (bool, error) {
-			return s.db.TakeIntent(ctx, w.ref, it, notClosing)
+			return s.takeCreationIntent(ctx, w, it, notClosing)
 		})
 	} else {
 		ok, err = s.db.TakeIntent(ctx, w.ref, it)
@@ -111,6 +111,20 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 	s.hub.step(string(w.op) + ".before-view")
 	done, err = s.finish(ctx, w, it, rev, out)
 	return done, afterPut("put", w.uri, err)
+}
+
+// takeCreationIntent takes the intent to create a record, unless an object with another name is bound
+// to that record. The swap would not notice such an object if the record has just been deleted.
+func (s *Store) takeCreationIntent(ctx context.Context, w publicWrite, it *objectdb.Intent, notClosing clientv3.Cmp) (bool, error) {
+	ok, err := s.db.TakeIntent(ctx, w.ref, it, notClosing, s.db.Unidentified(w.ref.Workspace, w.uri))
+	if ok || err != nil {
+		return ok, err
+	}
+	_, sn, err := s.db.ReadByRecord(ctx, w.ref.Workspace, w.uri, &w.ref)
+	if err != nil || sn.Exists() || sn.Identity == nil || sn.BoundElsewhere(w.ref) {
+		return false, err
+	}
+	return s.db.TakeIntent(ctx, w.ref, it, notClosing) // The identity is that of this object's lost view.
 }
 
 // prepare builds the intent and the record for a public write. A nil record means that the record is
@@ -205,13 +219,15 @@ func (s *Store) recordWritten(op objectdb.Operation, err error) {
 // is over, and its result is in the return values done and err.
 //
 // If the PDS returns no commit, the call wrote nothing, and the PDS did not check the
-// compare-and-swap condition. For a create request, this means that another writer created the
-// record first. An update request succeeds only if the record still has the intended content.
+// compare-and-swap condition. If a client's write changes the record, this means that another writer
+// stored the same content first, so the swap would have failed (invariant I8 in doc.go). Any other
+// write succeeds if the record still has the intended content.
 func (s *Store) confirm(ctx context.Context, w publicWrite, it *objectdb.Intent, res atproto.PutResult, out runtime.Object) (rev string, done outcome, err error) {
 	if res.Commit != nil {
 		return res.Commit.Rev, finished, nil
 	}
-	if w.op == objectdb.OpCreate {
+	changes := it.Target != "" && it.Target != it.Base // Some PDSes return no commit for any deletion.
+	if w.op == objectdb.OpCreate || changes && !w.publishes() {
 		done, err := s.lostSwap(ctx, w, it, out)
 		return "", done, err
 	}

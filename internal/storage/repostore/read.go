@@ -38,8 +38,8 @@ func (s *Store) Get(ctx context.Context, key string, opts storage.GetOptions, ou
 }
 
 // The "current" method returns a snapshot of an object. The snapshot reflects every change that was
-// made to the object's record before the call. If the object has no view, the method first runs the
-// barrier for the whole workspace.
+// made to the object's record before the call. If the object has no view, the method first waits for
+// the repositories that could serve its name.
 func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapshot, error) {
 	sn, fetch, err := s.readViewAndRecord(ctx, ref)
 	if err != nil {
@@ -47,13 +47,7 @@ func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapsho
 	}
 	s.remember(ref, sn)
 	if !sn.Exists() {
-		if err := s.hub.barrier(workspaces.With(ctx, ref.Workspace)); err != nil {
-			return objectdb.Snapshot{}, err
-		}
-		if sn, err = s.db.Read(ctx, ref); err == nil && !sn.Exists() {
-			err = s.notLost(ctx, ref)
-		}
-		return sn, err
+		return s.awaitName(ctx, ref)
 	}
 	if !sn.Stamp.Bound() || sn.Stamp.Orphaned() {
 		return sn, nil

@@ -37,7 +37,8 @@ func (m *mount) rebuild(ctx context.Context, todo []atproto.Key, held map[atprot
 		}
 	}
 	for collection, keys := range byCollection {
-		r := &rebuilder{Store: m.hub.storeFor(collection), m: m, held: held, export: objectdb.Export{Rev: rev}, by: m.collection(collection)}
+		r := &rebuilder{Store: m.hub.storeFor(collection), m: m, held: held, export: objectdb.Export{Rev: rev}}
+		r.by, r.prefix = m.collection(collection), m.namePrefix(collection)
 		if err := r.all(ctx, keys); err != nil {
 			return nil, err
 		}
@@ -51,6 +52,7 @@ type rebuilder struct {
 	*Store
 	m            *mount
 	by           *Collection // the collection that adopts new objects, or nil
+	prefix       string      // begins the names of new objects
 	held         map[atproto.Key]atproto.Record
 	export       objectdb.Export
 	lastDeletion string
@@ -137,7 +139,7 @@ func (r *rebuilder) nameOf(key atproto.Key) string {
 	if id := r.ids[key.RKey]; id != nil {
 		return id.Name
 	}
-	return objectdb.NameOf(key.RKey)
+	return objectdb.PrefixedName(r.prefix, key.RKey)
 }
 
 // presetInSync sets status.record.direction to InSync if the record already has the object's

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
@@ -42,7 +43,7 @@ func (s *schedule) checkBindings() {
 		return // After dropped events, the final list has updated the views, but deferred records have not been retried.
 	}
 	shownBy := map[string][]string{}
-	for _, name := range []string{"o", "p", "f"} {
+	for _, name := range sets.List(sets.New("o", "p", "f", s.plan.prefix+"o", s.plan.prefix+"p")) {
 		if obj, st := s.replicas[0].storedView(name); obj != nil && st.Bound() {
 			shownBy[st.URI] = append(shownBy[st.URI], name)
 		}

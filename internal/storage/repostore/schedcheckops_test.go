@@ -1,6 +1,8 @@
 package repostore
 
 import (
+	"errors"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apiserver/pkg/storage"
@@ -20,6 +22,7 @@ func (s *schedule) checkOp(o *schedOp, states []viewState) {
 	case o.kind == "publish" || o.kind == "sweep" || o.kind == "finalize" || isBinding[o.kind]:
 		return
 	}
+	s.checkUpdateIsCurrent(o)
 	first, inRecord := -1, s.inRecord(o)
 	for i, v := range states {
 		if v.obj == nil {
@@ -137,6 +140,36 @@ func (s *schedule) checkRead(o *schedOp) {
 	if o.err == nil {
 		obj = o.obj
 	}
+	if !s.wasCurrent(o, obj) {
+		s.violation("%s shows a state older than the read (%d to %d)", o, o.began.commits, o.ended.commits)
+	}
+	for _, w := range s.ops {
+		if obj != nil && w.done && w.err == nil && w.labels && w.ended.states <= o.began.states && w.obj != nil && w.obj.UID == obj.UID && obj.Labels[w.id] == "" {
+			s.violation("%s does not include the earlier write %s", o, w)
+		}
+	}
+}
+
+// checkUpdateIsCurrent checks invariant I8: the response to an update, or the object that it has
+// refused, shows a state that the record had during the update.
+func (s *schedule) checkUpdateIsCurrent(o *schedOp) {
+	if !o.done || o.base == nil || o.trustsView() {
+		return
+	}
+	if len(o.warnings.all) > 0 {
+		if s.plan.faults == 0 && o.took < schedCheckTimeout {
+			s.violation("%s warns of an outage without an injected fault: %q", o, o.warnings.all)
+		}
+		return
+	}
+	if o.err == nil && !s.wasCurrent(o, o.obj) || errors.Is(o.err, errRefused) && !s.wasCurrent(o, o.base) {
+		s.violation("%s is based on a state older than the update (%d to %d)", o, o.began.commits, o.ended.commits)
+	}
+}
+
+// wasCurrent reports whether obj, which is nil if it does not exist, matched the record at some
+// point during a request.
+func (s *schedule) wasCurrent(o *schedOp, obj *widget) bool {
 	commits := s.repo.history()
 	key := recordKey("o")
 	var rec map[string]any
@@ -161,12 +194,5 @@ func (s *schedule) checkRead(o *schedOp) {
 			ok = rec != nil && declares(obj, rec)
 		}
 	}
-	if !ok {
-		s.violation("%s shows a state older than the read (%d to %d)", o, o.began.commits, o.ended.commits)
-	}
-	for _, w := range s.ops {
-		if obj != nil && w.done && w.err == nil && w.labels && w.ended.states <= o.began.states && w.obj != nil && w.obj.UID == obj.UID && obj.Labels[w.id] == "" {
-			s.violation("%s does not include the earlier write %s", o, w)
-		}
-	}
+	return ok
 }

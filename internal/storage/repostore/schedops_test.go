@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	k8sruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apiserver/pkg/storage"
+	"k8s.io/apiserver/pkg/warning"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
@@ -28,6 +30,9 @@ type schedOp struct {
 	seen           map[string]*widget // the result of a list
 	pre            int64              // the resourceVersion precondition
 	public, labels bool               // whether the request changes the declaration, and the labels
+	base           *widget            // the last object that the update function received
+	warnings       warnings
+	took           time.Duration
 }
 
 // moment identifies a point in a schedule. It counts the repository's commits and the changes to
@@ -108,7 +113,9 @@ func (s *schedule) startClient(o *schedOp) {
 		done := make(chan struct{})
 		go func() { // This goroutine exits with Goexit if its replica crashes.
 			defer close(done)
+			begun := time.Now()
 			s.act(r, o)
+			o.took = time.Since(begun)
 			if r.dead.Load() {
 				runtime.Goexit()
 			}
@@ -148,8 +155,22 @@ func (s *schedule) act(r *schedReplica, o *schedOp) {
 	}
 }
 
+// context returns the context of an update. Like the registry, it exempts the status and finalizers
+// from the check of the record.
+func (o *schedOp) context(r *schedReplica) context.Context {
+	ctx := warning.WithWarningRecorder(r.actx(o.id), &o.warnings)
+	if o.trustsView() {
+		return TrustView(ctx)
+	}
+	return ctx
+}
+
+func (o *schedOp) trustsView() bool { return o.kind == "status" || o.kind == "finalize" }
+
+var errRefused = apierrors.NewBadRequest("the update function has refused the object")
+
 func (s *schedule) change(r *schedReplica, o *schedOp) (*widget, error) {
-	ctx, rv := r.actx(o.id), ""
+	ctx, rv := o.context(r), ""
 	if o.withRV && o.kind != "ssa" {
 		if obj, _ := r.storedView("o"); obj != nil {
 			rv, o.pre = obj.ResourceVersion, revision(obj)
@@ -157,6 +178,10 @@ func (s *schedule) change(r *schedReplica, o *schedOp) (*widget, error) {
 		s.park(r, o.id, "has read", nil)
 	}
 	change := func(w *widget) error {
+		o.base = w.copy()
+		if o.kind == "refuse" {
+			return errRefused
+		}
 		if o.kind == "finalize" {
 			if w.DeletionTimestamp == nil {
 				return apierrors.NewBadRequest("not terminating")
@@ -194,7 +219,7 @@ func (s *schedule) change(r *schedReplica, o *schedOp) (*widget, error) {
 // apply simulates server-side apply, which is an update that creates a missing object.
 func (s *schedule) apply(r *schedReplica, o *schedOp, change func(*widget) error) (*widget, error) {
 	out := &widget{}
-	err := r.store.GuaranteedUpdate(r.actx(o.id), r.key("o"), out, true, nil, func(in k8sruntime.Object, res storage.ResponseMeta) (k8sruntime.Object, *uint64, error) {
+	err := r.store.GuaranteedUpdate(o.context(r), r.key("o"), out, true, nil, func(in k8sruntime.Object, res storage.ResponseMeta) (k8sruntime.Object, *uint64, error) {
 		is := in.(*widget).copy()
 		if res.ResourceVersion == 0 {
 			is = s.fresh(o)
@@ -225,7 +250,7 @@ func (s *schedule) remove(r *schedReplica, o *schedOp) error {
 			}
 			return nil
 		}
-		_, err := r.update(ctx, "o", "", func(w *widget) error {
+		_, err := r.update(TrustView(ctx), "o", "", func(w *widget) error {
 			if len(w.Finalizers) > 0 && w.DeletionTimestamp == nil {
 				now := metav1.NewTime(r.hub.clock.Now())
 				w.DeletionTimestamp = &now

@@ -49,6 +49,8 @@ func TestSchedules(t *testing.T) {
 		{"a full workspace", plan{writers: 3, edits: 5, readers: 1, kinds: []string{"delete", "priv", "both", "sweep"}, editKinds: []string{"add", "other", "delete", "otherGone"}, quota: 1, crashes: 1, drops: true}},
 		{"a collection in a full workspace", plan{writers: 2, edits: 5, readers: 1, kinds: []string{"delete", "priv"}, editKinds: []string{"add", "other", "delete", "otherGone"}, collection: 100, quota: 1, crashes: 1}},
 		{"delayed events", plan{writers: 2, edits: 4, readers: 3, kinds: []string{"priv", "pub", "sweep"}, editKinds: []string{"add", "base", "add", "delete"}, jumps: 1}},
+		{"updates without a swap", plan{writers: 4, edits: 3, kinds: []string{"priv", "noop", "refuse", "same", "status", "both"}, drops: true}},
+		{"a collection with a prefix", plan{writers: 3, edits: 3, kinds: []string{"create", "ssa", "priv", "delete"}, collection: 100, prefix: "p-", bindings: true, crashes: 1}},
 		{"everything", plan{writers: 3, edits: 3, readers: 1, kinds: append(all, "sweep", "finalize"), crashes: 1, faults: 2, jumps: 2, drops: true}},
 	}
 	n := *scheduleCount

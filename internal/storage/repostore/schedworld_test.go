@@ -20,6 +20,9 @@ const schedPrefix = "/test/schedules/"
 // schedTerm is the time after which an intent expires in a schedule.
 const schedTerm = 15 * time.Second
 
+// schedCheckTimeout is the time after which an update continues without checking its record.
+const schedCheckTimeout = 2 * time.Second
+
 // scheduler holds the etcd client and prefix that all schedules of a test share. Each schedule has
 // its own workspace.
 type scheduler struct {
@@ -70,9 +73,10 @@ type plan struct {
 	drops, late             bool // events can be dropped; every fault is a delayed write
 	empty                   bool // the schedule starts without an object
 	finalizer               bool
-	bindings                bool // objects can be unbound, bound again, and follow records
-	collection              int  // if positive, a collection with this limit serves the repository, which is not the default
-	quota                   int  // the workspace's limit on objects, or 0 for no limit
+	bindings                bool   // objects can be unbound, bound again, and follow records
+	collection              int    // if positive, a collection with this limit serves the repository, which is not the default
+	prefix                  string // the collection's name prefix
+	quota                   int    // the workspace's limit on objects, or 0 for no limit
 }
 
 // run executes the schedule that the choices determine. It returns the violated
@@ -88,6 +92,7 @@ func (e *scheduler) run(p plan, c *choices) (found, trace []string) {
 		}
 		if p.collection > 0 {
 			w.collection = aCollection("col", p.collection)
+			w.collection.NamePrefix = p.prefix
 		}
 		s := &schedule{world: w, sched: &sched{views: e.prefix + "/views" + testPrefix + "/" + ws + "/", commits: w.repo.commits}, plan: p, faults: p.faults}
 		w.repo.hook = s.pds
@@ -111,7 +116,7 @@ func (s *schedule) startReplica(i int) {
 	r := &schedReplica{sched: s.sched, faults: &s.faults, late: s.plan.late}
 	r.base, r.cancel = context.WithCancel(context.Background())
 	r.replica = s.replica(name, func(c *HubConfig) {
-		c.IntentTerm, c.PutTimeout = schedTerm, schedTerm*2/3
+		c.IntentTerm, c.PutTimeout, c.CheckTimeout = schedTerm, schedTerm*2/3, schedCheckTimeout
 		if s.plan.quota > 0 {
 			c.Quota = &schedQuota{s.sched, s.plan.quota}
 		}

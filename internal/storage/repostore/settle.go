@@ -68,7 +68,7 @@ func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, 
 // the PDS, so it only drops an expired intent.
 func (s *Store) settleWithoutAccess(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions) error {
 	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
-	if err != nil || sn.Intent == nil || sn.Intent.URI != uri.String() {
+	if err != nil || !sn.Writes(uri) {
 		return err
 	}
 	if !s.db.Expired(ref, sn.Intent) {

@@ -20,6 +20,8 @@ type ExpectedRepo struct {
 	// Served is true if the repository has been served in the past, and its records get objects
 	// automatically.
 	Served bool
+	// Secondary is true if the repository is not the workspace's default.
+	Secondary bool
 	// StaleReads has the same meaning as in MountedRepo.
 	StaleReads bool
 	// Reason explains why the repository is not mounted.
@@ -161,49 +163,6 @@ func (h *Hub) noDefault(ws string) error {
 			return beingDeleted(name)
 		}
 		return fmt.Errorf("%w: the default AtprotoRepo %q is not ready yet: see its conditions, or set its spec.default to false", ErrNotMounted, name)
-	}
-	return nil
-}
-
-// skippedRepo identifies a repository that reads currently skip. It also holds the reason for
-// skipping the repository.
-type skippedRepo struct{ did, reason string }
-
-// skippedIn lists the skipped repositories of a workspace.
-func (h *Hub) skippedIn(ws string) []skippedRepo {
-	var out []skippedRepo
-	for _, m := range h.mountsIn(ws) {
-		switch did := m.Repo.DID(); {
-		case h.mountOf(ws, did) != m:
-		case m.Access == AccessNone:
-			out = append(out, skippedRepo{did, fmt.Sprintf("AtprotoRepo %q has spec.access None", m.Name)})
-		case m.StaleReads && m.state().Err != nil:
-			out = append(out, skippedRepo{did, fmt.Sprintf("AtprotoRepo %q is unavailable", m.Name)})
-		}
-	}
-	for _, r := range h.expectedIn(ws) {
-		if r.StaleReads {
-			out = append(out, skippedRepo{r.DID, fmt.Sprintf("AtprotoRepo %q is unavailable: %s", r.Name, r.Reason)})
-		}
-	}
-	return out
-}
-
-// notLost is called for an object that has no view. It returns an error if the view was lost and
-// reads currently skip the object's repository. The view is rebuilt when the repository is read
-// again. Until then, reads must not return NotFound, because controllers would delete the object's
-// dependents.
-func (s *Store) notLost(ctx context.Context, ref objectdb.Ref) error {
-	for _, r := range s.hub.skippedIn(ref.Workspace) {
-		ids, err := s.db.Identities(ctx, ref.Workspace, r.did)
-		if err != nil {
-			return err
-		}
-		for _, id := range ids {
-			if id.Name == ref.Name {
-				return fmt.Errorf("%w: %s, and the view of %q was lost: it will be restored when its record is read", ErrNotMounted, r.reason, ref.Name)
-			}
-		}
 	}
 	return nil
 }

@@ -18,8 +18,8 @@ import (
 )
 
 // GuaranteedUpdate updates an object. A change to the declaration requires a putRecord call with
-// compare-and-swap. Any other change is one etcd transaction. The method ignores the cached object
-// that the caller passes, because that object has no stamp.
+// compare-and-swap. Any other change is a getRecord call and one etcd transaction. The method ignores
+// the cached object that the caller passes, because that object has no stamp.
 func (s *Store) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool, pre *storage.Preconditions, tryUpdate storage.UpdateFunc, _ runtime.Object) error {
 	ref, err := s.ref(key)
 	if err != nil {
@@ -46,6 +46,10 @@ type update struct {
 	object *writequeue.Ticket
 	// outdated is true if another write has changed the view while this update computed a private write.
 	outdated bool
+	// checked is true once the update has compared the view with the record, or has tried to.
+	// checkErr is the reason why that has failed.
+	checked  bool
+	checkErr error
 	// committed is true if the record has been written but the private part is not in the view yet.
 	// From that point on, an error must not tell the client that nothing was written.
 	committed bool
@@ -99,6 +103,7 @@ func (u *update) once(ctx context.Context, first bool) (outcome, error) {
 		if sn, err = u.current(ctx, u.ref); err != nil {
 			return finished, err
 		}
+		u.checked = true
 		if sn.Intent != nil {
 			return again, nil
 		}
@@ -109,6 +114,15 @@ func (u *update) once(ctx context.Context, first bool) (outcome, error) {
 		}
 		return u.createMissing(ctx)
 	}
+	done, err := u.change(ctx, sn)
+	if u.isRefusal(err) && u.checkRecord(ctx, sn) {
+		return again, nil
+	}
+	return done, err
+}
+
+// change applies the update to an existing object.
+func (u *update) change(ctx context.Context, sn objectdb.Snapshot) (outcome, error) {
 	if err := u.pre.Check(u.db.Keys.View(u.ref), sn.Obj); err != nil {
 		return finished, err
 	}
@@ -184,6 +198,10 @@ func (u *update) dispatch(ctx context.Context, sn objectdb.Snapshot, obj runtime
 	if err != nil {
 		return finished, err
 	}
+	swaps := !same && is.RepoName != "" // The deletion of an absent record also passes without a swap.
+	if !swaps && u.checkRecord(ctx, sn) {
+		return again, nil
+	}
 	if was != is || !same && (sn.Stamp.Bound() || sn.Intent != nil) {
 		u.object.Release()
 	}
@@ -243,8 +261,7 @@ func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, obje
 
 // The "private" method performs a private write. Such a write changes the status or the fields that
 // are not in the record. The publisher copies the status to the record later. The method does not
-// call the PDS, so it works during an outage. It works even while the outcome of a putRecord call
-// is unknown.
+// call the PDS, so it works even while the outcome of a putRecord call is unknown.
 func (u *update) private(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object, st objectdb.Stamp, extra ...clientv3.Op) (outcome, error) {
 	data, err := u.db.Encode(obj)
 	if err != nil {

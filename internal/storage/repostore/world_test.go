@@ -77,7 +77,7 @@ const (
 )
 
 func (w *world) hubConfig(name string) HubConfig {
-	return HubConfig{Etcd: w.etcd, Prefix: w.prefix, Clock: w.clock, Replica: name, PutTimeout: putTimeout, IntentTerm: intentTerm}
+	return HubConfig{Etcd: w.etcd, Prefix: w.prefix, Clock: w.clock, Replica: name, PutTimeout: putTimeout, CheckTimeout: putTimeout, IntentTerm: intentTerm}
 }
 
 // The "replica" method returns a replica without background goroutines. The test therefore decides

@@ -73,6 +73,9 @@ func (u *update) awaitObject(ctx context.Context) error {
 	if !u.outdated && !u.hub.updates.Active(u.ref.Key) {
 		return nil
 	}
+	if err := u.checkBeforeTurn(ctx); err != nil {
+		return err
+	}
 	_, err := u.object.Acquire(ctx, writequeue.Request{Account: u.ref.Key})
 	if errors.Is(err, writequeue.ErrTimeout) {
 		return u.contended(u.ref)

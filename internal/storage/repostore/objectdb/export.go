@@ -66,7 +66,7 @@ func (t *Table) ExportedView(ctx context.Context, ref Ref, uri URI, obj runtime.
 		out.Cmps = append(out.Cmps, absent(fence))
 	}
 	if was == nil {
-		out.Cmps = append(out.Cmps, absent(identity))
+		out.Cmps = append(out.Cmps, t.Unbound(ref.Workspace, uri, Guard{})...)
 		out.ops = append(out.ops, t.identifyOp(ref, uri, obj, nil))
 	} else {
 		out.Cmps = append(out.Cmps, present(identity)) // A missing identity means that the object was deleted without its record.

@@ -115,6 +115,11 @@ func (t *Table) Identified(ws string, uri URI) clientv3.Cmp {
 	return present(t.Keys.UID(t.Resource.Resource, ws, uri.DID, uri.RKey))
 }
 
+// Unidentified returns the condition that the record has no identity.
+func (t *Table) Unidentified(ws string, uri URI) clientv3.Cmp {
+	return absent(t.Keys.UID(t.Resource.Resource, ws, uri.DID, uri.RKey))
+}
+
 // controllerUID returns the UID of obj's controller, or "" if it has none.
 func controllerUID(obj runtime.Object) types.UID {
 	m, err := meta.Accessor(obj)

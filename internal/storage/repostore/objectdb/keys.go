@@ -119,10 +119,14 @@ func ParseURI(s string) (u URI, ok bool) {
 // the key is a DNS-1123 subdomain. Otherwise it is "r-" followed by the first 12 hex digits of the
 // key's SHA-256 hash. An object that is created through the API uses its name as the record key, so
 // NameOf returns that name again.
-func NameOf(rkey string) string {
-	if len(validation.IsDNS1123Subdomain(rkey)) == 0 {
-		return rkey
+func NameOf(rkey string) string { return PrefixedName("", rkey) }
+
+// PrefixedName is like NameOf, but begins the name with a collection's prefix. It also uses the
+// hash if the name would otherwise be too long.
+func PrefixedName(prefix, rkey string) string {
+	if len(validation.IsDNS1123Subdomain(rkey)) == 0 && len(prefix+rkey) <= validation.DNS1123SubdomainMaxLength {
+		return prefix + rkey
 	}
 	sum := sha256.Sum256([]byte(rkey))
-	return "r-" + hex.EncodeToString(sum[:])[:12]
+	return prefix + "r-" + hex.EncodeToString(sum[:])[:12]
 }

@@ -22,6 +22,17 @@ type Snapshot struct {
 	Watermark         string
 	WatermarkRevision int64 // the watermark's mod revision
 	Head              int64 // etcd's revision at the time of the read
+	// otherIntent is the mod revision of an intent for another record, whose object has this record's
+	// key as its name.
+	otherIntent int64
+}
+
+// Writes reports whether the object has an open intent for the record.
+func (sn Snapshot) Writes(uri URI) bool { return sn.Intent != nil && sn.Intent.URI == uri.String() }
+
+// BoundElsewhere reports whether the record belongs to an object other than ref.
+func (sn Snapshot) BoundElsewhere(ref Ref) bool {
+	return sn.Identity != nil && sn.Identity.Name != ref.Name
 }
 
 // Read reads the view and the intent of an object.
@@ -33,23 +44,46 @@ func (t *Table) Read(ctx context.Context, ref Ref) (Snapshot, error) {
 	return t.readSnapshot(ctx, ref, resp)
 }
 
-// ReadByRecord reads the etcd keys that are needed to ingest a record. It first assumes that the
-// object's name is derived from the record key. If the record is bound to an object with another
-// name, ReadByRecord reads that object instead.
-//
-// The caller may already know the object, for example from an intent. It can then pass the object's
-// Ref as the last argument, and ReadByRecord reads only that object.
+// ReadByRecord reads the etcd keys that are needed to ingest a record. The caller may already know
+// the object, for example from an intent. If named is nil, it finds the object without a prefix.
 func (t *Table) ReadByRecord(ctx context.Context, ws string, uri URI, named *Ref) (Ref, Snapshot, error) {
-	ref := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
-	if named != nil {
-		ref = *named
+	if named == nil {
+		return t.FindByRecord(ctx, ws, uri, "")
 	}
-	sn, err := t.readForIngest(ctx, ref, uri)
-	if err == nil && named == nil && sn.Identity != nil && sn.Identity.Name != ref.Name {
-		ref = RefOf(t.ResourcePrefix, ws, sn.Identity.Name)
-		sn, err = t.readForIngest(ctx, ref, uri)
+	sn, err := t.readForIngest(ctx, *named, uri)
+	return *named, sn, err
+}
+
+// FindByRecord is like ReadByRecord for a record whose object is unknown. It reads the first of
+// these objects:
+//   - The object that is bound to the record.
+//   - The object whose open intent creates the record. Its name is the record key.
+//   - The object that the record would get from a collection with the given prefix.
+func (t *Table) FindByRecord(ctx context.Context, ws string, uri URI, prefix string) (Ref, Snapshot, error) {
+	creator := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
+	var otherIntent int64
+	for ref := creator; ; {
+		sn, err := t.readForIngest(ctx, ref, uri)
+		if err != nil {
+			return ref, sn, err
+		}
+		writing := sn.Writes(uri)
+		name := PrefixedName(prefix, uri.RKey)
+		switch {
+		case sn.Identity != nil:
+			name = sn.Identity.Name
+		case writing:
+			name = ref.Name
+		}
+		if name == ref.Name {
+			sn.otherIntent = otherIntent
+			return ref, sn, nil
+		}
+		if ref == creator && sn.Intent != nil && !writing {
+			otherIntent = sn.Intent.ModRevision
+		}
+		ref = RefOf(t.ResourcePrefix, ws, name)
 	}
-	return ref, sn, err
 }
 
 func (t *Table) readForIngest(ctx context.Context, ref Ref, uri URI) (Snapshot, error) {
@@ -131,5 +165,5 @@ func (t *Table) ReadCorrupt(ctx context.Context, ref Ref) (out Snapshot, stamped
 // GuardFor returns the guard for an ingest that is based on sn (invariants I2 and I7 in package
 // repostore).
 func (sn Snapshot) GuardFor(uri URI) Guard {
-	return Guard{DID: uri.DID, Watermark: sn.WatermarkRevision, identity: sn.Identity}
+	return Guard{DID: uri.DID, Watermark: sn.WatermarkRevision, identity: sn.Identity, otherIntent: sn.otherIntent}
 }

@@ -2,7 +2,9 @@ package objectdb
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,6 +25,36 @@ func (t *Table) Identities(ctx context.Context, ws, did string) (map[string]*Ide
 		return err
 	})
 	return ids, err
+}
+
+// LostView returns the name of an object that has the identity of one of a repository's records but
+// no view, or "" if there is none. If only is not empty, it considers just that name.
+func (t *Table) LostView(ctx context.Context, ws, did, only string) (string, error) {
+	ids, err := t.Identities(ctx, ws, did)
+	if err != nil {
+		return "", err
+	}
+	maps.DeleteFunc(ids, func(_ string, id *Identity) bool { return only != "" && id.Name != only })
+	view := func(rkey string) string { return t.Keys.View(RefOf(t.ResourcePrefix, ws, ids[rkey].Name)) }
+	for rkeys := range slices.Chunk(slices.Sorted(maps.Keys(ids)), stampsAtOnce) {
+		var complete []clientv3.Cmp
+		for _, rkey := range rkeys {
+			complete = append(complete, present(view(rkey)))
+		}
+		if t.Holds(ctx, complete) == nil {
+			continue
+		}
+		for _, rkey := range rkeys { // An object may also have been deleted together with its identity.
+			err := t.Holds(ctx, []clientv3.Cmp{present(t.Keys.UID(t.Resource.Resource, ws, did, rkey)), absent(view(rkey))})
+			if err == nil {
+				return ids[rkey].Name, nil
+			}
+			if !errors.Is(err, ErrMoved) {
+				return "", err
+			}
+		}
+	}
+	return "", nil
 }
 
 // CountObjects returns the number of a repository's records that have an object, and the etcd

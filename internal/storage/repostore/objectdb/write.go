@@ -25,6 +25,8 @@ type Guard struct {
 	Made *int64
 	// identity is the record's existing identity.
 	identity *Identity
+	// otherIntent is the same as in Snapshot.
+	otherIntent int64
 }
 
 func (t *Table) compares(ref Ref, viewRevision int64, g Guard) (cmps []clientv3.Cmp, ops []clientv3.Op) {
@@ -47,10 +49,11 @@ func (t *Table) compares(ref Ref, viewRevision int64, g Guard) (cmps []clientv3.
 
 // Unbound returns transaction conditions that fail if another object is bound to the record. They
 // also fail if another object is about to be bound. That is the case when a concurrent create
-// request has written the record but not yet the view.
-func (t *Table) Unbound(ws string, uri URI) []clientv3.Cmp {
+// request has written the record but not yet the view. An intent that g knows to be for another
+// record is no obstacle.
+func (t *Table) Unbound(ws string, uri URI, g Guard) []clientv3.Cmp {
 	creator := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
-	return []clientv3.Cmp{absent(t.Keys.UID(t.Resource.Resource, ws, uri.DID, uri.RKey)), absent(t.Keys.Intent(creator))}
+	return []clientv3.Cmp{t.Unidentified(ws, uri), at(t.Keys.Intent(creator), g.otherIntent)}
 }
 
 // PutView stores obj and its stamp in place of the view v, provided that v is unchanged. If
