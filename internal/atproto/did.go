@@ -2,7 +2,6 @@ package atproto
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -48,15 +47,7 @@ func (r *DIDResolver) Resolve(ctx context.Context, did string) (*identity.Identi
 	if err != nil {
 		return nil, fmt.Errorf("DID document of %s: %w", did, err)
 	}
-	var doc identity.DIDDocument
-	if err := json.Unmarshal(b, &doc); err != nil {
-		return nil, fmt.Errorf("DID document of %s: %w: %w", did, ErrBadData, err)
-	}
-	if doc.DID != d {
-		return nil, fmt.Errorf("DID document of %s: %w: it belongs to %q", did, ErrBadData, doc.DID)
-	}
-	ident := identity.ParseIdentity(&doc)
-	return &ident, nil
+	return parseDocument(did, b)
 }
 
 // documentURL returns the URL of a DID document. The atproto DID specification allows a port in a

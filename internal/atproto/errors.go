@@ -14,6 +14,8 @@ import (
 var (
 	// ErrInvalidSwap means that the record does not match the write's swap condition.
 	ErrInvalidSwap = errors.New("swap precondition failed")
+	// ErrUnsuitable means that the PDS lacks something that every write depends on.
+	ErrUnsuitable = errors.New("cannot store this project's records")
 	// ErrRecordNotFound means that the repository exists but the record does not.
 	ErrRecordNotFound = errors.New("record not found")
 	// ErrRepoNotFound means that the PDS does not host this account.

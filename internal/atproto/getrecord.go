@@ -19,19 +19,48 @@ type recordOutput struct {
 
 // GetRecord implements Repo.
 //
-// The JSON form of a record loses values that are outside the data model, such as floats and
-// integers above 2^53. If the JSON does not match the CID in the response, GetRecord reads the
-// record's exact bytes from its proof.
+// It reads the record from the repository's tree if repo.getRecord does not return it exactly:
+//   - The JSON form loses values that are outside the data model, such as floats.
+//   - A PDS passes repo.getRecord for an inactive account to an AppView, which may not know the
+//     record. Only the tree shows that a record is absent.
+//   - Some PDSes pass on the call for every absent record, and demand a token for that.
 func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
 	}
+	if ctx.Value(mayBeAbsentKey{}) != nil {
+		rec, err := c.lookUp(ctx, key)
+		if !errors.Is(err, ErrIncomplete) { // Concurrent writes do not disturb repo.getRecord.
+			return rec, err
+		}
+	}
 	rec, err := c.getJSON(ctx, key)
-	// Read the record's proof in two cases. If the JSON is inexact, the proof has the exact bytes.
-	// If the error is errNotLocated, the proof shows whether the record exists. Older PDSes return
-	// that error for a missing record.
-	if errors.Is(err, errNotLocated) || errors.Is(err, errInexact) {
+	switch {
+	case errors.Is(err, errInexact):
 		return c.getProven(ctx, key)
+	case errors.Is(err, ErrRecordNotFound), errors.Is(err, errNotLocated), errors.Is(err, ErrUnauthorized):
+		return c.lookUp(ctx, key)
+	}
+	return rec, err
+}
+
+type mayBeAbsentKey struct{}
+
+// MayBeAbsent makes GetRecord begin with the repository's tree, which saves a request if the record is absent.
+func MayBeAbsent(ctx context.Context) context.Context {
+	return context.WithValue(ctx, mayBeAbsentKey{}, true)
+}
+
+// lookUp reads a record from its proof. Like repo.getRecord, it trusts the PDS instead of checking
+// the signature, so it works without the account's DID document.
+func (c *Client) lookUp(ctx context.Context, key Key) (*Record, error) {
+	rec, _, err := c.readProof(ctx, key, unverifiedCommit)
+	return c.orNotFound(key, rec, err)
+}
+
+func (c *Client) orNotFound(key Key, rec *Record, err error) (*Record, error) {
+	if err == nil && rec == nil {
+		return nil, fmt.Errorf("%s at %s: %w", key.Path(), c.cfg.PDS, ErrRecordNotFound)
 	}
 	return rec, err
 }
@@ -64,11 +93,5 @@ func (c *Client) getJSON(ctx context.Context, key Key) (*Record, error) {
 // getProven implements GetRecord with ProveRecord.
 func (c *Client) getProven(ctx context.Context, key Key) (*Record, error) {
 	rec, _, err := c.ProveRecord(ctx, key)
-	if err != nil {
-		return nil, err
-	}
-	if rec == nil {
-		return nil, fmt.Errorf("%s at %s: %w", key.Path(), c.cfg.PDS, ErrRecordNotFound)
-	}
-	return rec, nil
+	return c.orNotFound(key, rec, err)
 }

@@ -43,3 +43,16 @@ func TestGetRecordWithoutAProofTerminates(t *testing.T) {
 		})
 	}
 }
+
+// A PDS passes repo.getRecord for an inactive account to its AppView, which does not know our records.
+func TestAbsenceRequiresAnActiveRepository(t *testing.T) {
+	f := newFakePDS(t)
+	f.respond("com.atproto.repo.getRecord", http.StatusBadRequest, xrpcError("RecordNotFound", "Could not locate record"))
+	f.respond("com.atproto.sync.getRecord", http.StatusBadRequest, xrpcError("RepoDeactivated", ""))
+	c := f.client(t, nil)
+	_, err := c.GetRecord(t.Context(), testKey)
+	require.ErrorIs(t, err, ErrRepoInactive)
+	_, err = c.GetRecord(MayBeAbsent(t.Context()), testKey)
+	require.ErrorIs(t, err, ErrRepoInactive)
+	require.Equal(t, 1, f.count("com.atproto.repo.getRecord"), "MayBeAbsent must save a request")
+}

@@ -62,6 +62,14 @@ func Login(ctx context.Context, pds string, creds Credentials, o LoginOptions) (
 	return NewClient(cfg)
 }
 
+// At returns a client that uses the same session at another server. An entryway issues the sessions
+// of the PDSes behind it.
+func (c *Client) At(pds string) (*Client, error) {
+	cfg := c.cfg
+	cfg.PDS, cfg.Budget = pds, nil
+	return NewClient(cfg)
+}
+
 // UsesMainPassword reports whether Login was given the account's own password instead of an app
 // password. It returns false if the access token does not reveal its scope.
 func (c *Client) UsesMainPassword() bool {

@@ -39,12 +39,7 @@ func (p *PDSIdentity) Resolve(ctx context.Context, did string) (*identity.Identi
 	if err != nil {
 		return nil, err
 	}
-	var doc identity.DIDDocument
-	if err := json.Unmarshal(out.DIDDoc, &doc); err != nil || doc.DID.String() != did {
-		return nil, fmt.Errorf("DID document of %s at %s: %w", did, p.rpc.host, ErrBadData)
-	}
-	ident := identity.ParseIdentity(&doc)
-	return &ident, nil
+	return parseDocument(did, out.DIDDoc)
 }
 
 // Host returns the base URL of the PDS.

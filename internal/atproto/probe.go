@@ -5,10 +5,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
+	"socialweb.computer/infra-apiserver/lexicons"
 )
 
 // ProbeSwap reports whether the PDS enforces swapRecord. Every write of the storage layer depends
@@ -41,10 +43,33 @@ func ProbeSwap(ctx context.Context, c *Client, collection string) (honoured bool
 	return refused, nil
 }
 
+// RequireSwap returns an error if the PDS cannot store this project's records. Commands call it before
+// they save an account's credentials. If the test itself fails, it only writes a warning, because users
+// must be able to log in during a rate limit or a migration. The server repeats the test.
+func RequireSwap(ctx context.Context, c *Client, warnings io.Writer) error {
+	honoured, err := ProbeSwap(ctx, c, lexicons.Probe)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, ErrInvalidRecord):
+		return fmt.Errorf("%s %w, because it refuses their collections: use an account on another PDS (%w)", c.Host(), ErrUnsuitable, err)
+	case err != nil:
+		fmt.Fprintf(warnings, "Warning: it is unknown whether %s can store the records, and the server writes none until its own test has passed: %v\n", c.Host(), err)
+		return nil
+	case honoured:
+		return nil
+	}
+	return fmt.Errorf("%s %w, because it ignores swapRecord, so concurrent edits would overwrite each other: "+
+		"use an account on another PDS, such as the reference implementation", c.Host(), ErrUnsuitable)
+}
+
 // SwapMatchesLexicon reports whether ProbeSwap found no deviation that requires a workaround.
 func (c *Client) SwapMatchesLexicon() bool {
 	return !c.nullIgnored.Load() && !c.omitsCommit.Load() && !c.swapFailureIs5xx.Load()
 }
+
+// OmitsCommit reports whether ProbeSwap found that the responses to writes contain no commit.
+func (c *Client) OmitsCommit() bool { return c.omitsCommit.Load() }
 
 // probeNull tests whether the PDS enforces a null swapRecord, and whether its putRecord responses
 // contain the commit.
@@ -58,6 +83,9 @@ func (c *Client) probeNull(ctx context.Context, key Key, value map[string]any) e
 	}
 	c.omitsCommit.Store(first.Commit == nil)
 	refused, err := c.rejectsPut(ctx, key, map[string]any{"$type": value["$type"]}, Swap{})
+	if isPlainRefusal(err) {
+		err = nil // Such a refusal does not name its cause, so the client does not rely on the null.
+	}
 	c.nullIgnored.Store(!refused)
 	return errors.Join(err, c.remove(ctx, key))
 }

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/bluesky-social/indigo/atproto/repo"
+
 	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
 	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
@@ -27,12 +29,29 @@ func (c *Client) ProveRecord(ctx context.Context, key Key) (*Record, Commit, err
 	if err := checkKey(key); err != nil {
 		return nil, Commit{}, err
 	}
+	return c.readProof(ctx, key, c.verifiedCommit)
+}
+
+// commitReader returns the commit at the root of a CAR.
+type commitReader func(context.Context, *carproof.Blocks) (*repo.Commit, Commit, error)
+
+// unverifiedCommit is a commitReader that does not check the signature.
+func unverifiedCommit(_ context.Context, b *carproof.Blocks) (*repo.Commit, Commit, error) {
+	commit, err := b.Commit()
+	if err != nil {
+		return nil, Commit{}, badData(err)
+	}
+	return commit, Commit{CID: b.Root().String(), Rev: commit.Rev}, nil
+}
+
+// readProof calls sync.getRecord. The record is nil if it is absent.
+func (c *Client) readProof(ctx context.Context, key Key, readCommit commitReader) (*Record, Commit, error) {
 	params := url.Values{"did": {c.cfg.DID}, "collection": {key.Collection}, "rkey": {key.RKey}}
 	var rec *Record
 	var at Commit
 	err := c.fetchCAR(ctx, &call{method: "com.atproto.sync.getRecord", params: params, did: c.cfg.DID, limit: maxProofBytes},
 		func(b *carproof.Blocks) (err error) {
-			rec, at, err = c.prove(ctx, b, key)
+			rec, at, err = prove(ctx, b, key, readCommit)
 			return err
 		})
 	if errors.Is(err, ErrRecordNotFound) {
@@ -78,8 +97,8 @@ func (c *Client) proveMissing(ctx context.Context, key Key) (*Record, Commit, er
 	}
 }
 
-func (c *Client) prove(ctx context.Context, b *carproof.Blocks, key Key) (*Record, Commit, error) {
-	commit, at, err := c.verifiedCommit(ctx, b)
+func prove(ctx context.Context, b *carproof.Blocks, key Key, readCommit commitReader) (*Record, Commit, error) {
+	commit, at, err := readCommit(ctx, b)
 	if err != nil {
 		return nil, Commit{}, err
 	}

@@ -77,6 +77,8 @@ type call struct {
 	// its error becomes the result of the call.
 	out     any
 	consume func(io.Reader) error
+	// If mayBeEmpty is true, a successful response need not have a body.
+	mayBeEmpty bool
 	// timeout is the maximum duration of the call, and limit is the maximum size of the response.
 	// Zero selects the default.
 	timeout time.Duration
@@ -249,6 +251,7 @@ func (r *rpc) readResponse(ctx context.Context, c *call, resp *http.Response) er
 	switch {
 	case body.failed != nil:
 		return r.transportError(ctx, c, true, body.failed)
+	case err == nil && len(b) == 0 && c.mayBeEmpty:
 	case err == nil:
 		err = json.Unmarshal(b, c.out)
 	}

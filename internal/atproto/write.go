@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/bluesky-social/indigo/atproto/syntax"
 
@@ -161,8 +162,13 @@ func (c *Client) DeleteRecord(ctx context.Context, key Key, swap Swap) (*Commit,
 	err = c.rpc.call(ctx, &call{
 		method: "com.atproto.repo.deleteRecord", post: true, write: true, did: c.cfg.DID, auth: c.cfg.Auth,
 		body: deleteRecordInput{Repo: c.cfg.DID, Collection: key.Collection, RKey: key.RKey, SwapRecord: cond},
-		out:  &out,
+		out:  &out, mayBeEmpty: true, // rsky returns no body.
 	})
+	if isPlainRefusal(err) {
+		if _, absent := c.GetRecord(ctx, key); errors.Is(absent, ErrRecordNotFound) {
+			return nil, nil // The reference PDS also accepts the deletion of an absent record.
+		}
+	}
 	if err != nil {
 		if !swap.Any {
 			err = c.detectSwapFailure(ctx, key, err, swap.CID, "")
@@ -176,19 +182,29 @@ func (c *Client) DeleteRecord(ctx context.Context, key Key, swap Swap) (*Commit,
 	return commit, nil
 }
 
-// detectSwapFailure handles a PDS that reports a failed swap as an internal error. It reads the
-// record and compares the record's CID with the last two arguments. The argument "was" is the CID
-// that the write expected, and "written" is the CID of the new value. If neither matches, the swap
-// must have failed, and the result is ErrInvalidSwap. In all other cases, the result is err.
+// isPlainRefusal reports whether a write got the status 400 without an XRPC error. millipds reports
+// a failed swap in this way.
+func isPlainRefusal(err error) bool {
+	response, ok := errors.AsType[*XRPCError](err)
+	return ok && response.Status == http.StatusBadRequest && response.Name == ""
+}
+
+// detectSwapFailure handles a PDS that reports a failed swap as an internal error or a plain refusal.
+// It reads the record and compares the record's CID with the last two arguments. The argument "was" is
+// the CID that the write expected, and "written" is the CID of the new value. If the record has
+// changed, and this write cannot be the cause, the result is ErrInvalidSwap. Otherwise it is err.
 func (c *Client) detectSwapFailure(ctx context.Context, key Key, err error, was, written string) error {
-	if !errors.Is(err, ErrUnknownOutcome) || !c.swapFailureIs5xx.Load() {
+	refused := isPlainRefusal(err)
+	if !refused && (!errors.Is(err, ErrUnknownOutcome) || !c.swapFailureIs5xx.Load()) {
 		return err
 	}
 	is, rerr := c.GetRecord(ctx, key)
 	switch {
 	case errors.Is(rerr, ErrRecordNotFound):
 		return fmt.Errorf("%w: there is no record: %w", ErrInvalidSwap, textError{err})
-	case rerr != nil || is.CID == was || is.CID == written:
+	case rerr != nil && refused:
+		return rerr // The write may have been valid.
+	case rerr != nil || is.CID == was || is.CID == written && !refused:
 		return err
 	}
 	return fmt.Errorf("%w: record was at %s: %w", ErrInvalidSwap, is.CID, textError{err})

@@ -31,16 +31,15 @@ var accountCases = []testCase{
 		wantRecord(t, c, k, "A")
 		mustPut(t, c, k, "B", atproto.Swap{CID: cidOf(t, "A")})
 	}},
-	// After an admin takes a record down, getRecord no longer returns it. However, the record
-	// remains in the repository. A proof therefore still contains the record, and its record key
-	// cannot be reused.
+	// After an admin takes a record down, repo.getRecord no longer returns it. However, the record
+	// remains in the repository. A proof therefore still contains the record, the client does not
+	// report it as absent, and its record key cannot be reused.
 	{"TakenDownRecordIsHiddenNotDeleted", func(t *testing.T, e *env) {
 		c, k := e.login(t, bob), key(t)
 		put := mustPut(t, c, k, "A", absent)
 		before := latest(t, c)
 		e.takedownRecord(t, c, k, put.CID, true)
-		_, err := c.GetRecord(t.Context(), k)
-		wantErr(t, err, atproto.ErrRecordNotFound)
+		wantRecord(t, c, k, "A")
 		rec, at, err := c.ProveRecord(t.Context(), k)
 		if err != nil || rec == nil || rec.CID != put.CID || at != before {
 			t.Errorf("proof of a taken-down record = %+v at %v, %v; want the record at the same commit", rec, at, err)

@@ -25,6 +25,9 @@ func TestEmbeddedPDS(t *testing.T) { Run(t, testpds.StartDev) }
 // the reference PDS wherever the lexicons allow a difference.
 func TestOtherPDS(t *testing.T) { Run(t, testpds.StartOther) }
 
+// TestPlainPDS runs the suite against a PDS whose refusals are not XRPC errors.
+func TestPlainPDS(t *testing.T) { Run(t, testpds.StartPlain) }
+
 // The reference PDS has no adjustable clock. This test therefore reads the PDS's JWT secret from
 // the data directory, and signs a token that has already expired.
 func TestReferencePDSExpiredToken(t *testing.T) {

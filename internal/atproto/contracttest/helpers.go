@@ -61,3 +61,16 @@ func cidOf(t *testing.T, description string) string {
 	}
 	return id
 }
+
+// mustDelete deletes a record, and returns the commit. It reads that commit if the PDS omits it.
+func mustDelete(t *testing.T, c *atproto.Client, k atproto.Key, cid string) atproto.Commit {
+	t.Helper()
+	commit, err := c.DeleteRecord(t.Context(), k, atproto.Swap{CID: cid})
+	if err == nil && commit == nil && c.OmitsCommit() {
+		return latest(t, c)
+	}
+	if err != nil || commit == nil {
+		t.Fatalf("DeleteRecord = %v, %v; want a commit", commit, err)
+	}
+	return *commit
+}

@@ -30,10 +30,7 @@ var streamCases = []testCase{
 		if err != nil {
 			t.Fatal(err)
 		}
-		del, err := c.DeleteRecord(t.Context(), k, atproto.Swap{CID: update.CID})
-		if err != nil {
-			t.Fatal(err)
-		}
+		del := mustDelete(t, c, k, update.CID)
 		rec.waitRev(t, del.Rev)
 		op := func(action, cid string) []events.Op {
 			return []events.Op{{Action: action, Collection: k.Collection, RKey: k.RKey, CID: cid}}

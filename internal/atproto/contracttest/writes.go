@@ -80,7 +80,7 @@ var writeCases = []testCase{
 			put := mustPut(t, c, k, "A", swap)
 			// If the PDS omits commits from its responses, the client reads the record's proof and
 			// returns that commit instead.
-			if wantCommit := !c.SwapMatchesLexicon() && swap != absent; put.Commit != nil != wantCommit || put.CID != cidOf(t, "A") {
+			if wantCommit := c.OmitsCommit() && swap != absent; put.Commit != nil != wantCommit || put.CID != cidOf(t, "A") {
 				t.Errorf("no-op put with swap %+v = %+v, want the same CID and no new commit", swap, put)
 			}
 		}
@@ -102,13 +102,13 @@ var writeCases = []testCase{
 	{"DeleteRightSwap", func(t *testing.T, e *env) {
 		c, k := e.login(t, alice), key(t)
 		a := mustPut(t, c, k, "A", absent)
-		commit, err := c.DeleteRecord(t.Context(), k, atproto.Swap{CID: a.CID})
-		if err != nil || commit == nil || commit.Rev <= a.Commit.Rev {
-			t.Fatalf("DeleteRecord = %v, %v; want a new commit", commit, err)
+		commit := mustDelete(t, c, k, a.CID)
+		if commit.Rev <= a.Commit.Rev {
+			t.Fatalf("DeleteRecord = %v, want a new commit", commit)
 		}
-		_, err = c.GetRecord(t.Context(), k)
+		_, err := c.GetRecord(t.Context(), k)
 		wantErr(t, err, atproto.ErrRecordNotFound)
-		wantLatest(t, c, *commit)
+		wantLatest(t, c, commit)
 	}},
 	{"DeleteStaleSwapIsInvalidSwap", func(t *testing.T, e *env) {
 		c, k := e.login(t, alice), key(t)

@@ -24,7 +24,7 @@ func AccountOf(repo atproto.Repo, holder string) Account {
 type direct struct{ repo atproto.Repo }
 
 func (d direct) Get(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
-	record, err := d.repo.GetRecord(ctx, key)
+	record, err := d.repo.GetRecord(atproto.MayBeAbsent(ctx), key)
 	if errors.Is(err, atproto.ErrRecordNotFound) {
 		return nil, nil
 	}

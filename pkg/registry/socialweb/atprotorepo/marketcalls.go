@@ -86,7 +86,7 @@ var marketCalls = map[string]marketCall{
 func uriOf(repo atproto.Repo, key atproto.Key) string { return "at://" + repo.DID() + "/" + key.Path() }
 
 func getMarketRecord(ctx context.Context, repo atproto.Repo, in *marketInput) (any, error) {
-	r, err := repo.GetRecord(ctx, in.key())
+	r, err := repo.GetRecord(atproto.MayBeAbsent(ctx), in.key())
 	if err != nil {
 		return nil, err
 	}
