@@ -45,3 +45,12 @@ func TestEntrywayLeadsToThePDS(t *testing.T) {
 	}
 	require.Equal(t, int32(1), logins.Load())
 }
+
+func TestPDSThatIgnoresSwapsIsRefused(t *testing.T) {
+	t.Parallel()
+	server := testpds.StartWithoutSwap(t, testpds.Options{})
+	o := &Options{DataDir: t.TempDir(), PDS: server.URL, Identifier: server.Accounts[0].DID, PasswordFile: filepath.Join(t.TempDir(), "password")}
+	require.NoError(t, os.WriteFile(o.PasswordFile, []byte(server.Accounts[0].Password), 0o600))
+	_, err := openPDS(t.Context(), o)
+	require.ErrorContains(t, err, "ignores swapRecord")
+}

@@ -169,7 +169,13 @@ func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
 	switch {
 	case err == nil:
 		p.DID = client.DID()
-		return p.leaveEntryway(ctx, client)
+		if err := p.leaveEntryway(ctx, client); err != nil {
+			return err
+		}
+		if client, err = client.At(p.URL); err != nil {
+			return err
+		}
+		return atproto.RequireSwap(ctx, client, o.Out)
 	case errors.Is(err, atproto.ErrUnavailable) && previous.DID != "":
 		p.continueFrom(previous)
 	case errors.Is(err, atproto.ErrUnauthorized):

@@ -65,6 +65,9 @@ func newLogin(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := session.RequireSwap(ctx, f.identities(), s.Err); err != nil {
+				return err
+			}
 			data, err := json.Marshal(session) //nolint:gosec // it is saved in a Secret or a private file
 			if err == nil {
 				err = save(data)

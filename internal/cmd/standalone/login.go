@@ -44,6 +44,9 @@ func (o *loginOptions) login(cmd *cobra.Command, cli *cli, c *Config) (map[strin
 		if err != nil {
 			return nil, err
 		}
+		if err := session.RequireSwap(ctx, ids, out); err != nil {
+			return nil, err
+		}
 		flags := "--oauth"
 		if o.client.ID != "" {
 			flags = fmt.Sprintf("--client-id %q --oauth-client-key %q", o.client.ID, o.client.KeyFile)
@@ -60,15 +63,22 @@ func (o *loginOptions) login(cmd *cobra.Command, cli *cli, c *Config) (map[strin
 	if err != nil {
 		return nil, err
 	}
-	client, err := atproto.Login(ctx, id.PDSEndpoint(), atproto.Credentials{Identifier: c.Account, Password: password}, atproto.LoginOptions{HTTP: ids.HTTP})
+	options := atproto.LoginOptions{HTTP: ids.HTTP, Keys: atproto.NewKeys(ids, nil)}
+	client, err := atproto.Login(ctx, id.PDSEndpoint(), atproto.Credentials{Identifier: c.Account, Password: password}, options)
 	if errors.Is(err, atproto.ErrUnauthorized) {
 		return nil, fmt.Errorf("%.256s refused the password: create an app password in the account's settings, or use --oauth", id.PDSEndpoint())
 	}
-	if err == nil && client.UsesMainPassword() {
+	if err != nil {
+		return nil, err
+	}
+	if err := atproto.RequireSwap(ctx, client, out); err != nil {
+		return nil, err
+	}
+	if client.UsesMainPassword() {
 		fmt.Fprintln(out, "Warning: this is the account's main password, with which anyone who reads the data directory or a backup can take over "+
 			"the account. To replace it, create an app password in the account's settings, and run:\n  "+cli.command("login"))
 	}
-	return map[string][]byte{credentials.IdentifierKey: []byte(c.Account), credentials.PasswordKey: []byte(password)}, err
+	return map[string][]byte{credentials.IdentifierKey: []byte(c.Account), credentials.PasswordKey: []byte(password)}, nil
 }
 
 // password reads the password from one of three sources: the password file, the terminal, or the

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
@@ -42,7 +43,8 @@ func (s *setup) confirm(ctx context.Context, question string) (bool, error) {
 func (s *setup) insist(ctx context.Context, asks bool, step func() error) error {
 	for {
 		err := step()
-		if err == nil || !asks || !prompt.IsTerminal(s.in) || errors.Is(err, syscall.EIO) || ctx.Err() != nil {
+		hopeless := errors.Is(err, syscall.EIO) || errors.Is(err, atproto.ErrUnsuitable) || ctx.Err() != nil
+		if err == nil || hopeless || !asks || !prompt.IsTerminal(s.in) {
 			return err
 		}
 		s.line("Error", "%v", err)
