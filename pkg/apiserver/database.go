@@ -56,7 +56,7 @@ func (o *Options) openDatabase(ctx context.Context) error {
 	t.EgressLookup = func(egressselector.NetworkContext) (utilnet.DialFunc, error) {
 		return func(ctx context.Context, _, _ string) (net.Conn, error) { return d.listener.DialContext(ctx) }, nil
 	}
-	o.Repos.Etcd = s.Client
+	o.Repos.Etcd, o.Repos.store = s.Client, "PostgreSQL"
 	return nil
 }
 

@@ -60,6 +60,8 @@ type RepoOptions struct {
 	// The upstream storage still uses --etcd-servers. The field has no flag. The dev command sets
 	// it, because its etcd runs in the same process and needs no connection.
 	Etcd func() *clientv3.Client
+	// store names the store's software in errors, unless it is etcd.
+	store string
 }
 
 // AddFlags binds the options to flags.

@@ -77,7 +77,7 @@ func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *
 	tracker := quota.New(quota.Config{Etcd: etcd, Prefix: prefix, Views: views, Limits: limits, Exempt: workspaces.Default})
 	safeguards := &recoveryapi.Server{Clock: clock.RealClock{}}
 	s := &repoStorage{
-		Hub:        repostore.NewHub(repostore.HubConfig{Etcd: etcd, Prefix: prefix, Replica: replica, LookRate: o.LookRate, Tracer: tracer, Quota: tracker, Safeguards: safeguards}),
+		Hub:        repostore.NewHub(repostore.HubConfig{Etcd: etcd, Prefix: prefix, Store: o.store, Replica: replica, LookRate: o.LookRate, Tracer: tracer, Quota: tracker, Safeguards: safeguards}),
 		Secrets:    &etcdstore.Secrets{Keys: keys, Sealer: seal},
 		Logs:       etcdstore.Logs{Keys: keys, Sealer: seal},
 		Locker:     etcdstore.Locker{Keys: keys},

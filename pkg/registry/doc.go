@@ -15,7 +15,7 @@
 //	repostore.oldEtcdStorage  bypasses the cache where an old etcd cannot keep it current
 //	cacher.CacheDelegator     the upstream watch cache
 //	repostore.Store           only Infras and EphemeralInfras: reads and writes the record at the PDS
-//	repostore.timeoutStorage  turns an outage of etcd into a quick error
+//	repostore.timeoutStorage  turns an outage of the store into a quick error
 //	etcd3                     the upstream store, which keeps the complete object
 //
 // Package apiserver assembles the first three layers, and repostore's Hub.Decorator the others.

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// In this test, an object's managedFields grow until the object reaches etcd's size limit
+// In this test, an object's managedFields grow until the object reaches the store's size limit
 // (kyverno/kyverno#2674). An apply request that adds another manager must then get 413. Any other
 // write must succeed and drop the managed fields, as it does for built-in kinds.
 func TestManagersDontLockAnObject(t *testing.T) {
@@ -28,8 +28,8 @@ func TestManagersDontLockAnObject(t *testing.T) {
 	for n := 0; ; n++ {
 		a := apply(n)
 		if a.status == http.StatusRequestEntityTooLarge {
-			if n < 2 || contains(a.failure.Message, "etcd's size limit") != nil {
-				t.Errorf("manager %d: got %s, want etcd's size limit from the third manager at the earliest", n, a.body)
+			if n < 2 || contains(a.failure.Message, "the store's size limit") != nil {
+				t.Errorf("manager %d: got %s, want the store's size limit from the third manager at the earliest", n, a.body)
 			}
 			break
 		}

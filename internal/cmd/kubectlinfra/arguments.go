@@ -99,7 +99,7 @@ func (f *factory) addressed(ctx context.Context, contracts *client.Client, g cli
 
 // reportSlowServer prints a warning unless the caller calls the returned function in time.
 func (f *factory) reportSlowServer() (stop func()) {
-	return f.reportIfSlow("Warning: still waiting for the API server, which may be waiting for an unavailable PDS; to check, run kubectl get atprotorepos")
+	return f.reportIfSlow("Warning: still waiting for the API server, which may be waiting for its store or for a PDS; to find out, run: kubectl get atprotorepos")
 }
 
 // reportIfSlow prints a message unless the caller calls the returned function in time.

@@ -108,8 +108,8 @@ func (m *mount) barrierForRead(ctx context.Context) error {
 // staleOr converts a repository's error into a warning if the AtprotoRepo allows stale reads.
 // Otherwise it returns an error.
 func (h *Hub) staleOr(ctx context.Context, m *mount, err error) error {
-	if err == nil {
-		return nil
+	if err == nil || isStoreOutage(err) {
+		return err
 	}
 	if m.StaleReads && ctx.Err() == nil {
 		shown := "as it was last seen"

@@ -1,12 +1,9 @@
 package repostore
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -69,7 +66,7 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, DryRunner), se
 		if err != nil {
 			return nil, nil, err
 		}
-		raw = timeoutStorage{raw}
+		raw = timeoutStorage{raw, h.db.Watchdog}
 		store, dryRunner := wrap(storeConfig{raw: raw, resource: c.GroupResource, resourcePrefix: resourcePrefix, codec: c.Codec, transformer: inner})
 		var cached storage.Interface = pagedStorage{raw}
 		if store != raw {
@@ -140,38 +137,4 @@ func workspaceKeyFunc(resourcePrefix string) func(runtime.Object) (string, error
 		}
 		return objectdb.RefOf(resourcePrefix, ws, accessor.GetName()).Key, nil
 	}
-}
-
-// etcdReadTimeout limits the time to read one key. Without this limit, a request would wait for an
-// unavailable etcd until the request timed out. The client would then not learn the cause.
-const etcdReadTimeout = 10 * time.Second
-
-var errNoEtcd = errors.New("etcd is not responding")
-
-// timeoutStorage is a storage whose small reads time out if etcd is unavailable.
-type timeoutStorage struct{ explicit.Interface }
-
-// Get implements storage.Interface.
-func (a timeoutStorage) Get(ctx context.Context, key string, opts storage.GetOptions, out runtime.Object) error {
-	return withReadTimeout(ctx, func(ctx context.Context) error { return a.Interface.Get(ctx, key, opts, out) })
-}
-
-// GetCurrentResourceVersion implements storage.Interface. It is the first call of every consistent
-// list.
-func (a timeoutStorage) GetCurrentResourceVersion(ctx context.Context) (rv uint64, err error) {
-	err = withReadTimeout(ctx, func(ctx context.Context) (err error) {
-		rv, err = a.Interface.GetCurrentResourceVersion(ctx)
-		return err
-	})
-	return rv, err
-}
-
-func withReadTimeout(ctx context.Context, read func(context.Context) error) error {
-	within, cancel := context.WithTimeout(ctx, etcdReadTimeout)
-	defer cancel()
-	err := read(within)
-	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		return unavailable(errNoEtcd)
-	}
-	return readOutage(err)
 }

@@ -122,6 +122,9 @@ func seconds(d time.Duration) int { return max(1, int((d+time.Second-1)/time.Sec
 
 func unavailable(err error) error {
 	e := apierrors.NewServiceUnavailable(err.Error())
+	if outage, ok := errors.AsType[*objectdb.OutageError](err); ok && outage.Lasting {
+		return e // With Retry-After, kubectl would try ten more times before it shows the cause.
+	}
 	e.ErrStatus.Details = &metav1.StatusDetails{RetryAfterSeconds: int32(seconds(retryAfter))}
 	return e
 }

@@ -27,6 +27,8 @@ type HubConfig struct {
 	Etcd *clientv3.Client
 	// Prefix is the prefix of all etcd keys.
 	Prefix string
+	// Store is the name of the software behind the client, for errors. It defaults to etcd.
+	Store string
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 	// Replica names this process in nonces and elections; it must be unique.
@@ -137,7 +139,7 @@ func NewHub(c HubConfig) *Hub {
 	defaultTo(&h.eventWait, 30*time.Millisecond)
 	defaultTo(&h.publishDelay, 500*time.Millisecond)
 	h.db = objectdb.New(objectdb.Config{
-		Etcd: c.Etcd, Prefix: c.Prefix, Clock: h.clock, Tracer: c.Tracer, Term: h.intentTerm, PutTimeout: h.putTimeout, Step: h.step,
+		Etcd: c.Etcd, Prefix: c.Prefix, Store: c.Store, Clock: h.clock, Tracer: c.Tracer, Term: h.intentTerm, PutTimeout: h.putTimeout, Step: h.step,
 	})
 	return h
 }

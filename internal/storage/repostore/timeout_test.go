@@ -7,9 +7,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apiserver/pkg/storage"
+
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
 // hangingStorage is a storage whose etcd never responds.
@@ -32,10 +36,10 @@ func (hangingStorage) GetCurrentResourceVersion(ctx context.Context) (uint64, er
 func TestReadsWithoutEtcd(t *testing.T) {
 	for name, read := range map[string]func(context.Context) error{
 		"get": func(ctx context.Context) error {
-			return timeoutStorage{hangingStorage{}}.Get(ctx, "", storage.GetOptions{}, nil)
+			return timeoutStorage{hangingStorage{}, &objectdb.Watchdog{}}.Get(ctx, "", storage.GetOptions{}, nil)
 		},
 		"list": func(ctx context.Context) error {
-			_, err := timeoutStorage{hangingStorage{}}.GetCurrentResourceVersion(ctx)
+			_, err := timeoutStorage{hangingStorage{}, &objectdb.Watchdog{}}.GetCurrentResourceVersion(ctx)
 			return err
 		},
 	} {
@@ -53,4 +57,20 @@ func TestReadsWithoutEtcd(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A list reaches the store if the cache has lost its watch. After two failures, kubectl must stop retrying.
+func TestLastingOutageNamesTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := timeoutStorage{hangingStorage{}, &objectdb.Watchdog{Store: "PostgreSQL"}}
+		ctx, cancel := context.WithTimeout(workspaces.With(t.Context(), "one"), 15*time.Second)
+		defer cancel()
+		for _, wantRetry := range []bool{true, false} {
+			err := s.GetList(ctx, "", storage.ListOptions{ResourceVersion: "0"}, nil)
+			require.True(t, apierrors.IsServiceUnavailable(err), "got %v, want 503", err)
+			require.ErrorContains(t, err, "PostgreSQL")
+			_, retry := apierrors.SuggestsClientDelay(err)
+			require.Equal(t, wantRetry, retry)
+		}
+	})
 }

@@ -4,6 +4,7 @@
 // work. Package repostore makes the PDS calls, and defines the invariants I1 to I7.
 //
 //   - db.go, table.go: the etcd client, per-kind tables, and transactions
+//   - outage.go: the timeout of reads
 //   - keys.go: the key layout, and object and record names
 //   - view.go: views and their stamps
 //   - intent.go: the per-record lock, which contains everything needed to finish a write
@@ -33,6 +34,8 @@ type DB struct {
 	Etcd *clientv3.Client
 	// Keys defines the layout of the etcd keys.
 	Keys Keyspace
+	// Watchdog limits the small reads of the store.
+	Watchdog *Watchdog
 
 	clock      clock.WithTicker
 	tracer     trace.TracerProvider
@@ -47,6 +50,8 @@ type Config struct {
 	// Etcd is the client for all reads and writes, and Prefix is the prefix of all keys.
 	Etcd   *clientv3.Client
 	Prefix string
+	// Store is the name of the software behind the client, for errors.
+	Store string
 	// Clock is used for the deadlines of intents.
 	Clock clock.WithTicker
 	// Tracer traces transactions. If it is nil, only transactions within a traced request are
@@ -63,7 +68,7 @@ type Config struct {
 // New returns a DB that uses the given client. It makes no requests.
 func New(c Config) *DB {
 	return &DB{
-		Etcd: c.Etcd, Keys: newKeyspace(c.Prefix), clock: c.Clock, tracer: c.Tracer,
+		Etcd: c.Etcd, Keys: newKeyspace(c.Prefix), Watchdog: &Watchdog{Store: c.Store}, clock: c.Clock, tracer: c.Tracer,
 		term: c.Term, putTimeout: c.PutTimeout, step: c.Step, expiry: newExpiry(c.Term),
 	}
 }
@@ -81,7 +86,7 @@ func (d *DB) Span(ctx context.Context, step string, attributes ...attribute.KeyV
 func (d *DB) Revision(ctx context.Context) (int64, error) {
 	resp, err := d.Etcd.Get(ctx, d.Keys.Prefix, clientv3.WithCountOnly())
 	if err != nil {
-		return 0, fmt.Errorf("read etcd's revision: %w", err)
+		return 0, fmt.Errorf("read the store's revision: %w", err)
 	}
 	return resp.Header.Revision, nil
 }

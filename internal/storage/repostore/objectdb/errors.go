@@ -14,7 +14,7 @@ var (
 	ErrMoved = errors.New("the view was modified concurrently")
 	// ErrOverLimit means that an object exceeds etcd's request size limit, either alone or as part
 	// of an intent. The limit is 1.5 MiB by default.
-	ErrOverLimit = fmt.Errorf("the object exceeds etcd's size limit: %w", atproto.ErrTooLarge)
+	ErrOverLimit = fmt.Errorf("the object exceeds the store's size limit: %w", atproto.ErrTooLarge)
 
 	errNoStamp = errors.New("the stored value has no stamp")
 )

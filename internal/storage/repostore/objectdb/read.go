@@ -37,7 +37,7 @@ func (sn Snapshot) BoundElsewhere(ref Ref) bool {
 
 // Read reads the view and the intent of an object.
 func (t *Table) Read(ctx context.Context, ref Ref) (Snapshot, error) {
-	resp, err := t.Txn(ctx, "look", nil, []clientv3.Op{clientv3.OpGet(t.Keys.View(ref)), clientv3.OpGet(t.Keys.Intent(ref))})
+	resp, err := t.look(ctx, []clientv3.Op{clientv3.OpGet(t.Keys.View(ref)), clientv3.OpGet(t.Keys.Intent(ref))})
 	if err != nil {
 		return Snapshot{}, err
 	}
@@ -87,7 +87,7 @@ func (t *Table) FindByRecord(ctx context.Context, ws string, uri URI, prefix str
 }
 
 func (t *Table) readForIngest(ctx context.Context, ref Ref, uri URI) (Snapshot, error) {
-	resp, err := t.Txn(ctx, "look", nil, []clientv3.Op{
+	resp, err := t.look(ctx, []clientv3.Op{
 		clientv3.OpGet(t.Keys.View(ref)), clientv3.OpGet(t.Keys.Intent(ref)),
 		clientv3.OpGet(t.Keys.Fence(ref.Workspace, uri.DID)),
 		clientv3.OpGet(t.Keys.UID(t.Resource.Resource, ref.Workspace, uri.DID, uri.RKey)),
@@ -114,6 +114,15 @@ func (t *Table) readForIngest(ctx context.Context, ref Ref, uri URI) (Snapshot, 
 	return sn, nil
 }
 
+// look reads several keys at one revision.
+func (t *Table) look(ctx context.Context, reads []clientv3.Op) (resp *clientv3.TxnResponse, err error) {
+	err = t.Watchdog.Read(ctx, func(ctx context.Context) (err error) {
+		resp, err = t.Txn(ctx, "look", nil, reads)
+		return err
+	})
+	return resp, err
+}
+
 func found(resp *clientv3.TxnResponse, op int) []*mvccpb.KeyValue {
 	return resp.Responses[op].GetResponseRange().Kvs
 }
@@ -138,7 +147,7 @@ func (t *Table) readSnapshot(ctx context.Context, ref Ref, resp *clientv3.TxnRes
 // stamp is still readable.
 func (t *Table) ReadCorrupt(ctx context.Context, ref Ref) (out Snapshot, stamped bool, err error) {
 	key := t.Keys.View(ref)
-	resp, err := t.Txn(ctx, "look", nil, []clientv3.Op{clientv3.OpGet(key), clientv3.OpGet(t.Keys.Intent(ref))})
+	resp, err := t.look(ctx, []clientv3.Op{clientv3.OpGet(key), clientv3.OpGet(t.Keys.Intent(ref))})
 	if err != nil {
 		return Snapshot{}, false, err
 	}

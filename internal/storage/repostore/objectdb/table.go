@@ -93,9 +93,9 @@ func (t *Table) Txn(ctx context.Context, verb string, cmps []clientv3.Cmp, then 
 	case err == nil:
 		return resp, nil
 	case errors.Is(err, rpctypes.ErrRequestTooLarge), strings.Contains(err.Error(), "message larger than max"): // from etcd, or from its client
-		return nil, fmt.Errorf("etcd transaction %s: %w: %w", verb, ErrOverLimit, err)
+		return nil, fmt.Errorf("transaction %s in the store: %w: %w", verb, ErrOverLimit, err)
 	default:
-		return nil, fmt.Errorf("etcd transaction %s: %w", verb, err)
+		return nil, fmt.Errorf("transaction %s in the store: %w", verb, err)
 	}
 }
 

@@ -1,0 +1,58 @@
+package objectdb
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// The client of an unavailable store retries a read until the request times out, and the user then
+// learns nothing. A small read therefore has its own timeout, which is shorter once the outage lasts.
+const readTimeout, retestTimeout = 10 * time.Second, 2 * time.Second
+
+// Watchdog turns an outage of the store into a prompt error.
+type Watchdog struct {
+	// Store is the name of the store's software. It defaults to etcd.
+	Store string
+
+	// downSince is when the first of the failed reads began. It is nil if the last read has succeeded.
+	downSince atomic.Pointer[time.Time]
+}
+
+// OutageError means that the store has not answered a read.
+type OutageError struct {
+	store string
+	// Lasting is true if reads were failing long before this one, so an immediate retry is pointless.
+	Lasting bool
+}
+
+// Error implements error.
+func (e *OutageError) Error() string {
+	return fmt.Sprintf("the API server's store, %s, is not responding: check that it is running, and that the server can reach it", e.store)
+}
+
+// Read runs a small read of the store. It returns an OutageError if the store does not answer in time.
+func (w *Watchdog) Read(ctx context.Context, read func(context.Context) error) error {
+	begin, since := time.Now(), w.downSince.Load()
+	timeout, lasting := readTimeout, since != nil && begin.Sub(*since) >= readTimeout
+	if lasting {
+		timeout = retestTimeout
+	}
+	within, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := read(within)
+	switch {
+	case ctx.Err() != nil:
+		return err
+	case err != nil && (within.Err() != nil || status.Code(err) == codes.Unavailable):
+		w.downSince.CompareAndSwap(nil, &begin)
+		return &OutageError{store: cmp.Or(w.Store, "etcd"), Lasting: lasting}
+	}
+	w.downSince.Store(nil)
+	return err
+}
