@@ -21,7 +21,7 @@ spec:
   resources:
   - group: socialweb.computer
     name: atprotorepos
-    schema: v1alpha1-3a0ee682.atprotorepos.socialweb.computer
+    schema: v1alpha1-921c1db2.atprotorepos.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -41,7 +41,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfracollections
-    schema: v1alpha1-e5e4dcf7.ephemeralinfracollections.socialweb.computer
+    schema: v1alpha1-df256641.ephemeralinfracollections.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -61,7 +61,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infracollections
-    schema: v1alpha1-aa72447d.infracollections.socialweb.computer
+    schema: v1alpha1-b965fc28.infracollections.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

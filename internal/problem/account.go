@@ -25,7 +25,12 @@ func ofAccount(repo *v1alpha1.AtprotoRepo, now time.Time) []Problem {
 	if repo.Status.Access == v1alpha1.AccessReadWrite && repo.Spec.Execution != v1alpha1.ExecutionObserveOnly {
 		guests = cmp.Or(guests, s.firstMatch(executorRules, conditions, now))
 	}
-	return found(s.firstMatch(loginRules, conditions, now), guests, s.firstMatch(notifyRules, conditions, now), s.firstMatch(pingRules, conditions, now))
+	nameRules := followedNameRules
+	if repo.Spec.Default {
+		nameRules = ownNameRules
+	}
+	return found(s.firstMatch(loginRules, conditions, now), guests, s.firstMatch(nameRules, conditions, now),
+		s.firstMatch(notifyRules, conditions, now), s.firstMatch(pingRules, conditions, now))
 }
 
 // GuestsAreElsewhere reports whether only another installation of an account has guests, as after the loss of a machine.

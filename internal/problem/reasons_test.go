@@ -108,6 +108,7 @@ var verdicts = []struct {
 	{onAccount, "SessionExpiring=True", "ExpiresSoon Expired", ""},
 	{onAccount, "Truncated=True", "WorkspaceFull", ""},
 	{onAccount, "Truncated=False", "", "AllServed"},
+	{onAccount, "NameConflict=True", "NameConflict", ""},
 	{onAccount, "Executor=False", "OtherExecutor", ""},
 	{onAccount, "Orphans=True", "UnknownGuest HeartbeatStale", ""},
 	{onAccount, "Orphans=False", "", "OtherInstallation"},

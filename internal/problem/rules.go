@@ -86,6 +86,8 @@ var (
 		{condition: v1alpha1.ConditionAuthorized, status: isFalse, severity: Critical, remedy: loginRemedy},
 		{condition: v1alpha1.ConditionInUse, status: isTrue, severity: Warning,
 			remedy: "The AtprotoRepo is being deleted, and accepts no new objects. Its deletion waits for the listed objects"},
+		{condition: v1alpha1.ConditionReady, status: isFalse, reason: "SwapNotSupported", severity: Critical,
+			remedy: "Move the account to a PDS that enforces swapRecord, or upgrade its PDS and restart this server. To only follow the account, set spec.access to Read"},
 		{condition: v1alpha1.ConditionReady, status: isFalse, harmless: []string{"AccessWithdrawn"}, severity: Critical,
 			remedy: "Check the AtprotoRepo's conditions and the account's PDS"},
 		{condition: v1alpha1.ConditionReady, status: isUnknown, after: patience, severity: Critical, remedy: "Check your network and the account's PDS"},
@@ -101,6 +103,16 @@ var (
 	executorRules = []rule{
 		{condition: v1alpha1.ConditionExecutor, status: isFalse, severity: Warning,
 			remedy: "If that is intended, set spec.execution to ObserveOnly. If the other installation is lost, use the command recover. Otherwise, run the guests here", command: "takeover NAME"},
+	}
+	// Deleting the object that has the name would delete its record, or end its guests.
+	ownNameRules = []rule{
+		{condition: v1alpha1.ConditionNameConflict, status: isTrue, severity: Critical,
+			remedy: "Create an object with another name, and set its spec.record.uri to the record and its spec.record.repoRef.name to this AtprotoRepo. " +
+				"If a followed account has the name, also set spec.namePrefix in its collection"},
+	}
+	followedNameRules = []rule{
+		{condition: v1alpha1.ConditionNameConflict, status: isTrue, severity: Warning,
+			remedy: "Set or change spec.namePrefix in this account's InfraCollection or EphemeralInfraCollection. Existing objects keep their names"},
 	}
 	notifyRules = []rule{{condition: ConditionNotifyFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}
 	pingRules   = []rule{{condition: ConditionPingFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}

@@ -31,6 +31,9 @@ func (c completedConfig) resources() (map[string]rest.Storage, error) {
 		if err := gate(ctx, obj, old); err != nil {
 			return err
 		}
+		if err := admitDefaultRepo(ctx, out, obj, old); err != nil {
+			return err
+		}
 		contracts, _ := out["computecontracts"].(rest.Lister)
 		warnAboutGuests(ctx, contracts, obj, old)
 		return successors.Admit(ctx, obj, old)
@@ -90,8 +93,9 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 	}}
 	infra, einfra := deployment.Infra(), deployment.EphemeralInfra()
 	infras, ephemeral := infracollection.InfraCollection(), infracollection.EphemeralInfraCollection()
-	infras.Admit = admitReferences("InfraCollection", c.admit(execution.ForInfraCollections(repos)))
-	ephemeral.Admit = admitReferences("EphemeralInfraCollection", c.admit(execution.ForEphemeralInfraCollections(repos)))
+	infras.Admit = admitReferences("InfraCollection", admitNamePrefix("InfraCollection", made, c.admit(execution.ForInfraCollections(repos))))
+	ephemeral.Admit = admitReferences("EphemeralInfraCollection",
+		admitNamePrefix("EphemeralInfraCollection", made, c.admit(execution.ForEphemeralInfraCollections(repos))))
 	warner := guestwarning.Warner{Resources: made, HostCluster: c.generic.SharedInformerFactory != nil}
 	admit := func(ctx context.Context, obj, old runtime.Object) error {
 		err := secrets.Spec(deployment.SpecOf).Admit(reader)(ctx, obj, old)

@@ -131,4 +131,7 @@ func TestSwapIsProbed(t *testing.T) {
 	if got := fmt.Sprint(repo.body["collections"]); got != "[]" {
 		t.Errorf("the probe left collections %s", got)
 	}
+
+	e.restart(t, e.proxy.Clear) // The PDS has been upgraded.
+	e.awaitRepo(t, v1alpha1.ConditionReady, metav1.ConditionTrue)
 }

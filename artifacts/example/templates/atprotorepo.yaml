@@ -14,6 +14,7 @@ spec:
   default: true
 ---
 # The second account belongs to another user. It is read-only, and its contracts do not run here.
+# While its PDS is down, its objects appear as they were last seen.
 apiVersion: socialweb.computer/v1alpha1
 kind: AtprotoRepo
 metadata:

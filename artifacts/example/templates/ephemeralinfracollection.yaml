@@ -7,4 +7,6 @@ metadata:
 spec:
   repoRef:
     name: theirs
+  # The record web appears as theirs-web, so the account cannot take the names of your own objects.
+  namePrefix: theirs-
   execution: ObserveOnly

@@ -8,4 +8,6 @@ metadata:
 spec:
   repoRef:
     name: theirs
+  # The record web appears as theirs-web, so the account cannot take the names of your own objects.
+  namePrefix: theirs-
   maxItems: 200

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-3a0ee682.atprotorepos.socialweb.computer
+  name: v1alpha1-921c1db2.atprotorepos.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -114,9 +114,8 @@ spec:
                 PDS in the account's DID document.
               type: string
             staleReads:
-              default: Deny
               description: |-
-                staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default) returns 503. Allow returns the last known state with a warning.
+                staleReads controls the result of a consistent read while the PDS is unreachable. Deny returns 503. Allow returns the last known state with a warning. Defaults to Allow if access is Read or credentialsRef is omitted, and to Deny otherwise.
 
                 Possible enum values:
                  - `"Allow"` returns the last known state, with a Warning header.

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-aa72447d.infracollections.socialweb.computer
+  name: v1alpha1-b965fc28.infracollections.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -77,6 +77,13 @@ spec:
                 more records.
               format: int32
               type: integer
+            namePrefix:
+              description: namePrefix begins the name of each new object, so that
+                another account's records cannot take the names of your own. For example,
+                the prefix "bob-" serves the record web as bob-web. A change applies
+                only to records that have no object yet. The prefix has at most 63
+                characters, and is not allowed for the default AtprotoRepo.
+              type: string
             repoRef:
               description: repoRef names the AtprotoRepo whose records are served.
                 It is immutable.

@@ -71,7 +71,7 @@ func (m *Manager) syncSlot(s collectionSlot) {
 			Controller: ptr.To(true), BlockOwnerDeletion: ptr.To(false),
 		},
 		Label: v1alpha1.LabelCollection, Value: v1alpha1.LabelValue(c.Name),
-		MaxItems: int(ptr.Deref(c.Spec.MaxItems, defaultMaxItems)),
+		MaxItems: int(ptr.Deref(c.Spec.MaxItems, defaultMaxItems)), NamePrefix: c.Spec.NamePrefix,
 	})
 }
 

@@ -101,7 +101,7 @@ func (m *Manager) observeCollection(ctx context.Context, c *collection) (*v1alph
 			}
 			conditions.set(v1alpha1.ConditionTruncated, yes, reason, fmt.Sprintf("%d more records are not served: %s", members.Beyond, remedy))
 		} else if members.Compared {
-			conditions.set(v1alpha1.ConditionTruncated, no, v1alpha1.ReasonAllServed, "")
+			conditions.withinLimits(all - int(st.Items))
 		}
 	}
 	conditions.set(v1alpha1.ConditionReady, ready.verdict, ready.reason, ready.message)

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
@@ -125,26 +122,12 @@ func (m *Manager) ensureConnection(k key, r *repo, obj *v1alpha1.AtprotoRepo, a 
 	r.mu.Lock()
 	r.conn, r.resolved, r.connectErr = conn, false, nil
 	r.authorized, r.authChecked = nil, time.Time{}
-	r.swap, r.swapErr = savedSwapResult(obj, rt), nil
+	r.swap, r.swapErr, r.probes = savedSwapResult(obj, rt), nil, probeBackoff{}
 	r.mu.Unlock()
 	if old != nil {
 		old.release()
 	}
 	return nil
-}
-
-// savedSwapResult returns the last result of the swapRecord probe, which it reads from the status.
-// The result is unknown if the status describes another account or another PDS.
-func savedSwapResult(obj *v1alpha1.AtprotoRepo, rt route) checkResult {
-	if obj.Status.DID != rt.did || obj.Status.PDS != rt.pds {
-		return unknown
-	}
-	c := meta.FindStatusCondition(obj.Status.Conditions, v1alpha1.ConditionSwapSupported)
-	supported := c != nil && c.Status == metav1.ConditionTrue
-	if supported && !obj.Status.SwapMatchesLexicon && !legacySwapMatchesLexicon(c) {
-		return unknown // Probe again, because the status does not record which workarounds the client needs.
-	}
-	return verdictOf(obj.Status.Conditions, v1alpha1.ConditionSwapSupported)
 }
 
 // mountWith mounts the repository as obj specifies, unless the hub already has the same

@@ -6,9 +6,9 @@
 //   - manager.go: the manager, its queue and its workers
 //   - mirror.go: the cache of AtprotoRepos
 //   - reconcile.go: reconciling one AtprotoRepo with the hub
-//   - resolve.go, connect.go, auth.go, sources.go: connecting to an account
+//   - resolve.go, connect.go, auth.go, probe.go, sources.go: connecting to an account
 //   - permit.go: restricting where a password is sent
-//   - status.go: conditions, and throttling of status updates
+//   - status.go, nameconflicts.go: conditions, and throttling of status updates
 //   - inuse.go: deletion protection for an AtprotoRepo that is in use
 //   - collectionkind.go, collectionmirror.go, collections.go: collections, and which one serves a
 //     repository's records

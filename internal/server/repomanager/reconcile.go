@@ -13,7 +13,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
-	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -150,29 +149,6 @@ func (m *Manager) authorize(ctx context.Context, r *repo) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.authorized, r.authChecked = err, m.Clock.Now()
-	return err
-}
-
-// needsProbe reports whether the PDS's support for swapRecord must be probed before the repository
-// can be written.
-func (m *Manager) needsProbe(r *repo, obj *v1alpha1.AtprotoRepo) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return obj.Spec.Access == v1alpha1.AccessReadWrite && obj.Spec.CredentialsRef != nil && r.swap == unknown
-}
-
-func (m *Manager) probe(ctx context.Context, r *repo) error {
-	honoured, err := atproto.ProbeSwap(ctx, r.conn.client, lexicons.Probe)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.swapErr = err
-	switch {
-	case err != nil:
-	case honoured:
-		r.swap = yes
-	default:
-		r.swap = no
-	}
 	return err
 }
 

@@ -35,6 +35,7 @@ type repo struct {
 	// swap records whether the PDS enforces swapRecord.
 	swap    checkResult
 	swapErr error
+	probes  probeBackoff
 	// wrote is when the status was last written.
 	wrote time.Time
 	// reconciles counts completed reconciles. The fields above change only during a reconcile.
@@ -79,6 +80,7 @@ type observedState struct {
 	polling          bool
 	accountChangedAt time.Time
 	beyond           int
+	conflicts        string
 	workspace        presence
 	executor         repostore.ExecutorState
 }
@@ -91,7 +93,10 @@ func (r *repo) snapshot(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, wo
 	if !state.CaughtUp || state.Err != nil || state.Rev != state.IngestedRev {
 		return observedState{}, false
 	}
-	s = observedState{obj, r.reconciles, state.Rev, state.Streaming, state.Polling, state.AccountChangedAt, state.Beyond, workspace, state.Executor}
+	s = observedState{
+		obj, r.reconciles, state.Rev, state.Streaming, state.Polling, state.AccountChangedAt, state.Beyond,
+		describeConflicts(state.Conflicts), workspace, state.Executor,
+	}
 	return s, s == r.shown
 }
 

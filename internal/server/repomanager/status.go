@@ -1,6 +1,7 @@
 package repomanager
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -43,6 +44,7 @@ func (m *Manager) observe(k key, r *repo, obj *v1alpha1.AtprotoRepo) *v1alpha1.A
 	c := conditions{list: &st.Conditions, generation: obj.Generation, now: metav1.NewTime(m.Clock.Now())}
 	c.workspaceBound(m.presenceOf(k.workspace))
 	c.truncated(state, mounted)
+	c.nameConflict(state, mounted && obj.Spec.Access != v1alpha1.AccessNone)
 	c.executor(obj, st, state)
 	reachable := c.reachable(r, state, mounted && obj.Spec.Access != v1alpha1.AccessNone)
 	c.streaming(r, state)
@@ -64,7 +66,8 @@ func (m *Manager) observe(k key, r *repo, obj *v1alpha1.AtprotoRepo) *v1alpha1.A
 	case authorized != yes:
 		c.set(v1alpha1.ConditionReady, authorized, "NotAuthorized", "see condition Authorized")
 	case swap != yes:
-		c.set(v1alpha1.ConditionReady, swap, "SwapNotSupported", "see condition SwapSupported")
+		cause := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionSwapSupported).Message
+		c.set(v1alpha1.ConditionReady, swap, "SwapNotSupported", cmp.Or(cause, "the PDS has not been probed yet"))
 	default:
 		c.set(v1alpha1.ConditionReady, yes, "Serving", handleMismatch(&obj.Spec, st.Handle))
 	}
@@ -214,16 +217,5 @@ func statusOf(v checkResult) metav1.ConditionStatus {
 		return metav1.ConditionFalse
 	default:
 		return metav1.ConditionUnknown
-	}
-}
-
-func verdictOf(list []metav1.Condition, kind string) checkResult {
-	switch {
-	case meta.IsStatusConditionTrue(list, kind):
-		return yes
-	case meta.IsStatusConditionFalse(list, kind):
-		return no
-	default:
-		return unknown
 	}
 }

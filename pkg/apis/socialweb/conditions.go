@@ -55,6 +55,9 @@ const (
 	// ConditionInUse is True while objects are bound to the repository. The AtprotoRepo cannot be
 	// deleted during that time. The message lists the objects.
 	ConditionInUse = "InUse"
+	// ConditionNameConflict is True while a record has no object because another object has its name.
+	// The message names the first few records. The condition is absent otherwise.
+	ConditionNameConflict = "NameConflict"
 )
 
 // Condition types of collections, in addition to ConditionReady.
@@ -130,4 +133,7 @@ const (
 	ReasonWorkspaceFull = "WorkspaceFull"
 	// ReasonAllServed is the reason for Truncated=False.
 	ReasonAllServed = "AllServed"
+	// ReasonNameConflict is the reason for NameConflict=True. It is also the reason for
+	// Truncated=False if the name of one of a collection's records is in use.
+	ReasonNameConflict = "NameConflict"
 )

@@ -64,6 +64,11 @@ type InfraCollectionSpec struct {
 	// maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated
 	// condition is True if there are more records.
 	MaxItems *int32
+	// namePrefix begins the name of each new object, so that another account's records cannot take
+	// the names of your own. For example, the prefix "bob-" serves the record web as bob-web. A
+	// change applies only to records that have no object yet. The prefix has at most 63 characters,
+	// and is not allowed for the default AtprotoRepo.
+	NamePrefix string
 	// eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.
 	EventSourceRefs *[]EventSourceReference
 }

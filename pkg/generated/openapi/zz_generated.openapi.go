@@ -4957,8 +4957,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref common.ReferenceCall
 					},
 					"staleReads": {
 						SchemaProps: spec.SchemaProps{
-							Description: "staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default) returns 503. Allow returns the last known state with a warning.\n\nPossible enum values:\n - `\"Allow\"` returns the last known state, with a Warning header.\n - `\"Deny\"` returns 503 Service Unavailable.",
-							Default:     "Deny",
+							Description: "staleReads controls the result of a consistent read while the PDS is unreachable. Deny returns 503. Allow returns the last known state with a warning. Defaults to Allow if access is Read or credentialsRef is omitted, and to Deny otherwise.\n\nPossible enum values:\n - `\"Allow\"` returns the last known state, with a Warning header.\n - `\"Deny\"` returns 503 Service Unavailable.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Allow", "Deny"},
@@ -8928,6 +8927,13 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionSpec(ref common.Reference
 							Default:     1000,
 							Type:        []string{"integer"},
 							Format:      "int32",
+						},
+					},
+					"namePrefix": {
+						SchemaProps: spec.SchemaProps{
+							Description: "namePrefix begins the name of each new object, so that another account's records cannot take the names of your own. For example, the prefix \"bob-\" serves the record web as bob-web. A change applies only to records that have no object yet. The prefix has at most 63 characters, and is not allowed for the default AtprotoRepo.",
+							Type:        []string{"string"},
+							Format:      "",
 						},
 					},
 					"eventSourceRefs": {

@@ -15,6 +15,7 @@ func TestDefaults(t *testing.T) {
 	if err := AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
+	mine := &CredentialsReference{Name: "mine"}
 	cases := []struct {
 		name     string
 		in, want runtime.Object
@@ -56,8 +57,18 @@ func TestDefaults(t *testing.T) {
 		{"compute contract", &ComputeContract{}, &ComputeContract{}},
 		{
 			"repository",
+			&AtprotoRepo{Spec: AtprotoRepoSpec{CredentialsRef: mine}},
+			&AtprotoRepo{Spec: AtprotoRepoSpec{CredentialsRef: mine, Access: AccessReadWrite, EventSource: EventSourceAuto, StaleReads: StaleReadsDeny}},
+		},
+		{
+			"repository without credentials",
 			&AtprotoRepo{},
-			&AtprotoRepo{Spec: AtprotoRepoSpec{Access: AccessReadWrite, EventSource: EventSourceAuto, StaleReads: StaleReadsDeny}},
+			&AtprotoRepo{Spec: AtprotoRepoSpec{Access: AccessReadWrite, EventSource: EventSourceAuto, StaleReads: StaleReadsAllow}},
+		},
+		{
+			"repository with read access",
+			&AtprotoRepo{Spec: AtprotoRepoSpec{CredentialsRef: mine, Access: AccessRead}},
+			&AtprotoRepo{Spec: AtprotoRepoSpec{CredentialsRef: mine, Access: AccessRead, EventSource: EventSourceAuto, StaleReads: StaleReadsAllow}},
 		},
 		{
 			"repository with explicit values",

@@ -120,10 +120,10 @@ type AtprotoRepoSpec struct {
 	// only if eventSource is Jetstream. Defaults to the server's --jetstream-url, if set.
 	// +optional
 	JetstreamURL string `json:"jetstreamURL,omitempty"`
-	// staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default)
-	// returns 503. Allow returns the last known state with a warning.
+	// staleReads controls the result of a consistent read while the PDS is unreachable. Deny returns
+	// 503. Allow returns the last known state with a warning. Defaults to Allow if access is Read or
+	// credentialsRef is omitted, and to Deny otherwise.
 	// +optional
-	// +default="Deny"
 	StaleReads StaleReadsPolicy `json:"staleReads,omitempty"`
 	// execution controls whether the server runs the contracts in the repository's records. The
 	// value is Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly

@@ -80,6 +80,12 @@ type InfraCollectionSpec struct {
 	// +optional
 	// +default=1000
 	MaxItems *int32 `json:"maxItems,omitempty"`
+	// namePrefix begins the name of each new object, so that another account's records cannot take
+	// the names of your own. For example, the prefix "bob-" serves the record web as bob-web. A
+	// change applies only to records that have no object yet. The prefix has at most 63 characters,
+	// and is not allowed for the default AtprotoRepo.
+	// +optional
+	NamePrefix string `json:"namePrefix,omitempty"`
 	// eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.
 	// +optional
 	// +listType=atomic

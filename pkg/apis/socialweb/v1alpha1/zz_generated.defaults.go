@@ -29,14 +29,12 @@ func RegisterDefaults(scheme *runtime.Scheme) error {
 }
 
 func SetObjectDefaults_AtprotoRepo(in *AtprotoRepo) {
+	SetDefaults_AtprotoRepoSpec(&in.Spec)
 	if in.Spec.Access == "" {
 		in.Spec.Access = "ReadWrite"
 	}
 	if in.Spec.EventSource == "" {
 		in.Spec.EventSource = "Auto"
-	}
-	if in.Spec.StaleReads == "" {
-		in.Spec.StaleReads = "Deny"
 	}
 }
 

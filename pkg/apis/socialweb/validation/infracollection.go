@@ -74,6 +74,7 @@ func validateCollectionSpec(spec *socialweb.InfraCollectionSpec, path *field.Pat
 	if spec.Execution != "" {
 		errs = append(errs, validateEnum(spec.Execution, executionPolicies, path.Child("execution"))...)
 	}
+	errs = append(errs, validateNamePrefix(spec.NamePrefix, path.Child("namePrefix"))...)
 	switch n := spec.MaxItems; {
 	case n == nil:
 		errs = append(errs, field.Required(path.Child("maxItems"), "specify the maximum number of records to serve, 1 to 10000"))
@@ -81,6 +82,17 @@ func validateCollectionSpec(spec *socialweb.InfraCollectionSpec, path *field.Pat
 		errs = append(errs, field.Invalid(path.Child("maxItems"), *n, "must be 1 to 10000: omit it to use the default of 1000"))
 	}
 	return errs
+}
+
+// maxNamePrefix leaves most of a name for the record key.
+const maxNamePrefix = 63
+
+func validateNamePrefix(prefix string, path *field.Path) field.ErrorList {
+	if len(prefix) <= maxNamePrefix && len(apivalidation.NameIsDNSSubdomain(prefix+"a", false)) == 0 {
+		return nil
+	}
+	return field.ErrorList{field.Invalid(path, printable.Value(prefix), fmt.Sprintf(
+		`must be the beginning of a name: use at most %d lower-case letters, digits, "-" and ".", as in "bob-"`, maxNamePrefix))}
 }
 
 // validateCollectionStatusUpdate checks a collection's status. collection is the atproto collection

@@ -79,7 +79,6 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: staleReads
       type:
         scalar: string
-      default: Deny
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AtprotoRepoStatus
   map:
     fields:
@@ -1489,6 +1488,9 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: numeric
       default: 1000
+    - name: namePrefix
+      type:
+        scalar: string
     - name: repoRef
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RepoReference

@@ -21,6 +21,11 @@ type InfraCollectionSpecApplyConfiguration struct {
 	// maxItems limits how many records are served, 1 to 10000. The default is 1000. The Truncated
 	// condition is True if there are more records.
 	MaxItems *int32 `json:"maxItems,omitempty"`
+	// namePrefix begins the name of each new object, so that another account's records cannot take
+	// the names of your own. For example, the prefix "bob-" serves the record web as bob-web. A
+	// change applies only to records that have no object yet. The prefix has at most 63 characters,
+	// and is not allowed for the default AtprotoRepo.
+	NamePrefix *string `json:"namePrefix,omitempty"`
 	// eventSourceRefs is stored, but has no effect, because the AtprotoRepo selects the event source.
 	EventSourceRefs *[]EventSourceReferenceApplyConfiguration `json:"eventSourceRefs,omitempty"`
 }
@@ -52,6 +57,14 @@ func (b *InfraCollectionSpecApplyConfiguration) WithExecution(value socialwebv1a
 // If called multiple times, the MaxItems field is set to the value of the last call.
 func (b *InfraCollectionSpecApplyConfiguration) WithMaxItems(value int32) *InfraCollectionSpecApplyConfiguration {
 	b.MaxItems = &value
+	return b
+}
+
+// WithNamePrefix sets the NamePrefix field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the NamePrefix field is set to the value of the last call.
+func (b *InfraCollectionSpecApplyConfiguration) WithNamePrefix(value string) *InfraCollectionSpecApplyConfiguration {
+	b.NamePrefix = &value
 	return b
 }
 
