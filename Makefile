@@ -211,8 +211,8 @@ INTEGRATION_PKGS := ./test/cases ./test/ratelimit ./internal/atproto/contracttes
 REPEATED_PKGS := ./test/api ./test/kcp ./test/kubectl ./internal/atproto
 
 # `make test` also runs these tests of REST_PKGS, so that it covers the product from kubectl to a shell.
-SAMPLE_PKGS := ./test/kubectl ./internal/storage/repostore ./test/simulation ./cmd/infra-apiserver
-SAMPLE_TESTS := TestReadmeTranscripts|TestStorageSuiteRaw|TestStorageSuiteCached|TestChain|TestChainWithData|TestReleasedFlags
+SAMPLE_PKGS := ./test/kubectl ./test/api ./internal/storage/repostore ./test/simulation ./cmd/infra-apiserver
+SAMPLE_TESTS := TestReadmeTranscripts|TestLateEventsChangeNoAnswer|TestStorageSuiteRaw|TestStorageSuiteCached|TestChain|TestChainWithData|TestReleasedFlags
 
 # With STRICT=1, a test fails if the machine cannot run it, and no result is cached. Only the quick tiers leave that to the caller.
 REQUESTED_STRICT := $(STRICT)
@@ -253,7 +253,7 @@ test-units: ## Run the unit tests of guests, providers, backups, the gateway and
 
 .PHONY: test-samples
 test-samples: bin/kubectl
-	@$(GO_TEST_CACHED) $(TEST_FLAGS) -run '^($(SAMPLE_TESTS))$$' $(ARGS) $(SAMPLE_PKGS)
+	@TEST_PDS=embedded $(GO_TEST_CACHED) $(TEST_FLAGS) -run '^($(SAMPLE_TESTS))$$' $(ARGS) $(SAMPLE_PKGS)
 
 .PHONY: test-rest
 test-rest: ## Run the remaining tests that start servers
@@ -484,6 +484,7 @@ soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the
 simulation: ## Run the seeded simulations with more schedules than the gate does
 	$(GO_TEST) -timeout 30m ./test/simulation -chain.seeds=1000 -rapid.checks=1000 $(ARGS)
 	$(GO_TEST) -timeout 30m ./internal/storage/repostore -run '^TestSchedules$$' -schedules=500
+	TEST_PDS=embedded $(GO_TEST) -timeout 30m ./test/api -run '^TestLateEvents' -late.seeds=1000
 	$(GO_TEST) -timeout 30m ./internal/guest/runner -run '^TestRulesHoldInRandom' -seeds=500
 	$(GO_TEST) -timeout 30m ./internal/gateway -run '^TestHoldInRandom' -parallel 8 -hold.seeds=100
 

@@ -67,8 +67,15 @@ func build(b *testing.B) {
 // nil, it is called first to fill the repository.
 func start(b *testing.B, prepare func(*env), flags ...string) *env {
 	b.Helper()
+	pds := testpds.StartReference(b, testpds.Options{})
+	return startOn(b, pds, pds.URL, prepare, flags...)
+}
+
+// startOn is like start for the first account of a running PDS, which the server reaches at url.
+func startOn(b *testing.B, pds *testpds.Server, url string, prepare func(*env), flags ...string) *env {
+	b.Helper()
 	build(b)
-	e := &env{pds: testpds.StartReference(b, testpds.Options{}), http: &http.Client{Timeout: time.Minute}, dir: b.TempDir()}
+	e := &env{pds: pds, http: &http.Client{Timeout: time.Minute}, dir: b.TempDir()}
 	e.token = e.login(b)
 	if prepare != nil {
 		prepare(e)
@@ -78,7 +85,7 @@ func start(b *testing.B, prepare func(*env), flags ...string) *env {
 		b.Fatal(err)
 	}
 	e.args = []string{"dev", "--data-dir", filepath.Join(e.dir, "data"), "--secure-port", "0", "--pds-port", "0",
-		"--pds", e.pds.URL, "--identifier", e.pds.Accounts[0].DID, "--password-file", password, "--vmodule", "resync=2",
+		"--pds", url, "--identifier", e.pds.Accounts[0].DID, "--password-file", password, "--vmodule", "resync=2",
 		"--controller=false"} // its status writes would add commits to the measured ones
 	e.args = append(e.args, flags...)
 	e.run(b)

@@ -101,24 +101,30 @@ func BenchmarkPatch(b *testing.B) {
 	}, ratio(ours.median(), theirs.median()))
 }
 
+// BenchmarkPatchPrivate compares a patch of a label with its two steps. A patch of a finalizer is the
+// same write without the check of the record.
 func BenchmarkPatchPrivate(b *testing.B) {
 	e := start(b, nil)
-	cid, err := e.put(b.Context(), "one", "0", "")
-	if err != nil {
+	if _, err := e.put(b.Context(), "one", "0", ""); err != nil {
 		b.Fatal(err)
 	}
-	ours, theirs := alternate(b, 150, e.patchLabel, func(ctx context.Context, i int) (err error) {
-		cid, err = e.put(ctx, "one", fmt.Sprint(i+1), cid)
-		return err
-	})
+	t := measure.Turns(b, 5, 300, measure.Timed(e.patchLabel), measure.Timed(e.patchFinalizer), measure.Timed(e.getOneRecord))
+	steps := t[1].Median() + t[2].Median()
 	add(b, result{
-		what: "PATCH of a label", ours: ours.String(), theirs: "raw putRecord with swap: " + theirs.String(), goal: "—",
-		where: "one etcd transaction: the PDS is not contacted",
-	}, ratio(ours.median(), theirs.median()))
+		what: "PATCH of a label", ours: t[0].String(), theirs: "an unchecked write and a raw getRecord: " + measure.Round(steps).String(), goal: "≤ 1.1",
+		where: fmt.Sprintf("the getRecord call (%s) and one etcd transaction (%s)", t[2], t[1]),
+	}, ratio(t[0].Median(), steps))
 }
 
 func (e *env) patchLabel(ctx context.Context, i int) error {
-	patch := fmt.Appendf(nil, `{"metadata":{"labels":{"n":"%d"}}}`, i+1)
+	return e.patchOne(ctx, fmt.Appendf(nil, `{"metadata":{"labels":{"n":"%d"}}}`, i+1))
+}
+
+func (e *env) patchFinalizer(ctx context.Context, i int) error {
+	return e.patchOne(ctx, fmt.Appendf(nil, `{"metadata":{"finalizers":["example.com/n%d"]}}`, i+1))
+}
+
+func (e *env) patchOne(ctx context.Context, patch []byte) error {
 	_, err := e.client.SocialwebV1alpha1().Infras().Patch(ctx, "one", types.MergePatchType, patch, metav1.PatchOptions{})
 	return err
 }

@@ -52,9 +52,9 @@ func BenchmarkWatchBusy(b *testing.B) {
 	proved, stored := alternate(b, n, func(ctx context.Context, _ int) error {
 		_, err := testhttp.GetOK(ctx, e.http, e.pds.URL+proof)
 		return err
-	}, e.patchLabel)
+	}, e.patchFinalizer)
 	goal := measure.NearFloor(theirs.median(), theirs.median(), proved.median(), stored.median())
-	add(b, watchResult("busy", ours, theirs, goal, "the floor is the event, the request for the record's proof, and a write of a label"), ratio(ours.median(), max(theirs.median(), time.Microsecond)))
+	add(b, watchResult("busy", ours, theirs, goal, "the floor is the event, the request for the record's proof, and a write of a finalizer"), ratio(ours.median(), max(theirs.median(), time.Microsecond)))
 }
 
 // warmPuts is the number of initial writes that are not measured.

@@ -63,13 +63,9 @@ func (e *env) benchPatchLabel(b *testing.B) {
 	patch := func(s *side) measure.Side {
 		return measure.Timed(func(ctx context.Context, i int) error { return s.patch(ctx, name(1), label("n", i)) })
 	}
-	w := e.within(b, "PATCH", "")
-	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd))
-	where, crd := w.where(b), t[1].Median()
-	add(b, measure.Row{
-		What: "Merge-patch of a label", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(), Ratio: float64(t[0].Median()) / float64(crd),
-		Goal: measure.NearFloor(crd, crd, e.hop(b)), Where: where + ". The PDS is not contacted",
-	})
+	w := e.within(b, "PATCH", "getRecord")
+	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.get))
+	e.withinCall(b, measure.Row{What: "Merge-patch of a label", Where: w.where(b)}, "raw getRecord", t)
 }
 
 func (e *env) benchPatchDeclaration(b *testing.B) {
@@ -86,11 +82,11 @@ func (e *env) benchPatchDeclaration(b *testing.B) {
 // benchWatch measures the time from a label patch to its watch event.
 func (e *env) benchWatch(b *testing.B) {
 	ours, crd := e.events(b, e.ours), e.events(b, e.crd)
-	t := measure.Turns(b, warm, *times, ours, crd)
+	t := measure.Turns(b, warm, *times, ours, crd, measure.Timed(e.pds.get))
 	add(b, measure.Row{
 		What: "Time from a label patch to its watch event", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(),
-		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: measure.NearFloor(t[1].Median(), t[1].Median(), e.hop(b)),
-		Where: "the patch itself, the etcd watch and cache (the same code on both sides), and proxying the event through the aggregator",
+		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: measure.NearFloor(t[1].Median(), t[1].Median(), t[2].Median(), e.hop(b)),
+		Where: "the patch with its getRecord call, the etcd watch and cache (the same code on both sides), and proxying the event through the aggregator",
 	})
 }
 
