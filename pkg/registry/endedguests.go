@@ -95,11 +95,10 @@ func (r *REST) completeDryRunUpdate(ctx context.Context, name string, obj runtim
 }
 
 // Delete implements rest.GracefulDeleter. Delete and DeleteCollection have value receivers, so they
-// override the embedded store's methods on both REST and *REST. A deletion begins with a consistent
-// read, so the update that marks the object as terminating need not check the record again.
+// override the embedded store's methods on both REST and *REST.
 func (r REST) Delete(ctx context.Context, name string, validate rest.ValidateObjectFunc, o *metav1.DeleteOptions) (runtime.Object, bool, error) {
 	d := deletion{kind: &r.kind, options: o, next: validate}
-	out, immediate, err := r.Store.Delete(repostore.TrustView(ctx), name, d.validate, o)
+	out, immediate, err := r.Store.Delete(repostore.ForDeletion(ctx), name, d.validate, o)
 	if tookEffect(err) {
 		d.warn(ctx)
 	}
@@ -110,7 +109,7 @@ func (r REST) Delete(ctx context.Context, name string, validate rest.ValidateObj
 func (r REST) DeleteCollection(ctx context.Context, validate rest.ValidateObjectFunc, o *metav1.DeleteOptions, list *internalversion.ListOptions) (runtime.Object, error) {
 	d := deletion{kind: &r.kind, options: o, next: validate}
 	defer d.warn(ctx) // An error does not undo the deletions before it.
-	return r.Store.DeleteCollection(repostore.TrustView(ctx), d.validate, o, list)
+	return r.Store.DeleteCollection(repostore.ForDeletion(ctx), d.validate, o, list)
 }
 
 // deletion collects the warnings of a delete request. It computes an object's warnings in the

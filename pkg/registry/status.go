@@ -47,7 +47,8 @@ func (statusStrategy) WarningsOnUpdate(context.Context, runtime.Object, runtime.
 }
 
 // StatusREST serves get, update and patch for the status subresource of a kind. It uses the main
-// resource's store with the status strategy.
+// resource's store with the status strategy. The server is authoritative for the status, so these
+// requests do not check the record.
 type StatusREST struct {
 	store *genericregistry.Store
 	kind  *Kind
@@ -75,11 +76,10 @@ func (r *StatusREST) Destroy() {}
 
 // Get implements rest.Getter.
 func (r *StatusREST) Get(ctx context.Context, name string, o *metav1.GetOptions) (runtime.Object, error) {
-	return r.store.Get(ctx, name, o)
+	return r.store.Get(repostore.TrustView(ctx), name, o)
 }
 
-// Update implements rest.Updater. It never creates an object, not even for a server-side apply. The
-// server is authoritative for the status, so the update does not depend on the record.
+// Update implements rest.Updater. It never creates an object, not even for a server-side apply.
 func (r *StatusREST) Update(ctx context.Context, name string, obj rest.UpdatedObjectInfo, create rest.ValidateObjectFunc, update rest.ValidateObjectUpdateFunc, _ bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
 	return r.store.Update(repostore.TrustView(ctx), name, obj, create, r.kind.withBeforeUpdate(update, o), false, o)
 }

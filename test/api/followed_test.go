@@ -65,6 +65,8 @@ func TestNameConflictsAreProblemsWithAHarmlessRemedy(t *testing.T) {
 	t.Parallel()
 	f := newFollowing(t, "")
 	theirs := f.infra(t, "app")
+	refused := f.do(t, request{method: http.MethodPatch, path: infras + "/app", kind: mergePatch, body: `{"spec":{"description":"mine"}}`})
+	require.Contains(t, refused.failure.Message, "spec.namePrefix")
 	f.account.put(t, "app", infraRecord("mine"))
 	uri := "at://" + f.account.DID + "/" + infraCollection + "/app"
 	hidden := f.awaitConflicts(t, 1)[0]

@@ -26,6 +26,7 @@ func TestWritesOfControllersReadNoRecord(t *testing.T) {
 	const path, owner = infras + "/web", `{"apiVersion":"v1","kind":"Node","name":"n","uid":"u"}`
 	before := e.recordReads()
 
+	e.must(t, request{path: path + "/status"})
 	o.Finalizers = []string{"example.com/put"}
 	e.must(t, request{method: http.MethodPut, path: path, body: o})
 	require.Equal(t, http.StatusConflict, e.do(t, request{method: http.MethodPatch, path: path, kind: mergePatch,

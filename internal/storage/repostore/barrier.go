@@ -87,22 +87,15 @@ func (h *Hub) reposExcept(ws string, dids sets.Set[string]) (out []unreadRepo) {
 	return out
 }
 
-// staleReadTimeout is how long a read waits for a repository that allows stale reads. It is long
-// enough for the first resync of a large repository, and well below the timeout of a request.
-const staleReadTimeout = 20 * time.Second
-
 // barrierForRead is like barrier, but does not let a PDS delay a read that can do without it.
 func (m *mount) barrierForRead(ctx context.Context) error {
-	if !m.StaleReads {
-		return m.barrier(ctx)
-	}
-	timeout := staleReadTimeout
-	if m.knownOutage() != nil {
-		timeout = m.hub.checkTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	limited, cancel := m.limitRead(ctx)
 	defer cancel()
-	return m.barrier(ctx)
+	err := m.barrier(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		m.stalled.Store(true)
+	}
+	return err
 }
 
 // staleOr converts a repository's error into a warning if the AtprotoRepo allows stale reads.
@@ -145,10 +138,11 @@ func (m *mount) barrier(ctx context.Context) error {
 	}
 	return m.heads.do(ctx, func(ctx context.Context) error {
 		head, err := m.latest(ctx)
-		if err != nil {
-			return err
+		if err == nil {
+			err = m.reach(ctx, head.Rev, m.hub.eventWait)
 		}
-		return m.reach(ctx, head.Rev, m.hub.eventWait)
+		m.stalled.Store(err != nil)
+		return err
 	})
 }
 

@@ -31,6 +31,7 @@ type mount struct {
 	// time.
 	syncing, admitting *semaphore.Weighted
 	big                atomic.Bool  // true if a resync needs an export
+	stalled            atomic.Bool  // true if the last barrier has failed, or a read has given up on it
 	identityChanges    atomic.Int64 // counts created and deleted identities; see members.go
 
 	claim claimCache

@@ -2,6 +2,7 @@ package repostore
 
 import (
 	"context"
+	"fmt"
 	"maps"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -10,10 +11,9 @@ import (
 
 // This file chooses the name of a record's new object, and tracks the records whose name is in use.
 
-// namePrefix returns the prefix for the new objects of a kind. The records of the default
-// repository have none, even if another AtprotoRepo for the same account has a collection.
-func (m *mount) namePrefix(nsid string) string {
-	c := m.collection(nsid)
+// namePrefix returns the prefix for the new objects of a collection, which may be nil. The records of
+// the default repository have none, even if another AtprotoRepo for the same account has a collection.
+func (m *mount) namePrefix(c *Collection) string {
 	if c == nil || c.NamePrefix == "" {
 		return ""
 	}
@@ -21,6 +21,17 @@ func (m *mount) namePrefix(nsid string) string {
 		return ""
 	}
 	return c.NamePrefix
+}
+
+// withNameAdvice adds a remedy to the refusal of a write to a followed record. The user may not have
+// meant that record, but an object of their own with the same name.
+func (m *mount) withNameAdvice(uri objectdb.URI, err error) error {
+	c := m.collection(uri.Collection)
+	if c == nil || m.Default || m.Access != AccessRead || m.Withheld || err == nil {
+		return err // In a writable repository, deleting the collection would delete its records.
+	}
+	return fmt.Errorf("%w; to use this name for your own object instead, delete %s %q, which ends any guests of its objects, "+
+		"and create it again with a new spec.namePrefix", err, c.Owner.Kind, c.Owner.Name)
 }
 
 // readForIngest reads the object that a record has or would get. If the caller names an object that
@@ -32,7 +43,7 @@ func (s *Store) readForIngest(ctx context.Context, m *mount, uri objectdb.URI, n
 			return ref, sn, err
 		}
 	}
-	return s.db.FindByRecord(ctx, m.Workspace, uri, m.namePrefix(uri.Collection))
+	return s.db.FindByRecord(ctx, m.Workspace, uri, m.namePrefix(m.collection(uri.Collection)))
 }
 
 // deferKey remembers a record whose name belongs to another object. The record cannot be served

@@ -1,9 +1,12 @@
 package repostore
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -141,4 +144,52 @@ func TestStaleReadsNeverOmitALostView(t *testing.T) {
 	require.Equal(t, before["web"], restored.UID)
 	c.side.setDown(atproto.ErrUnavailable)
 	require.Equal(t, []string{"web"}, c.names())
+}
+
+func TestCollectionThatAppearsDuringAnIngestGivesItsPrefix(t *testing.T) {
+	t.Parallel()
+	c := followingWith(t, nil, "web")
+	read := c.gates.stop("ingest.before-record")
+	ingest := start(func() (*widget, error) {
+		return nil, c.store.ingest(c.ctx(), c.s(), recordKey("web"), ingestOptions{caughtUp: true})
+	})
+	read.reached(t)
+	c.collect(prefixed("carol-"))
+	read.release()
+	require.NoError(t, awaitResult(t, "the ingest", ingest).err)
+	require.Equal(t, []string{"carol-web"}, c.names())
+}
+
+// The PDS reports a new commit, but hangs on every call that would read it.
+func TestStaleReadsStopWaitingForAPDSThatAnswersOnlySomeCalls(t *testing.T) {
+	t.Parallel()
+	c := followingWith(t, prefixed("carol-"), "web")
+	c.hub.checkTimeout = 50 * time.Millisecond
+	c.mountSide(AccessRead, func(m *MountedRepo) { m.StaleReads = true })
+	c.names()
+	c.side.editExternally(recordKey("web"), widgetRecord("edited"))
+	var hangs atomic.Bool
+	c.side.hook = func(ctx context.Context, call string, _ atproto.Key) memFault {
+		if call == "latest" {
+			return memFault{}
+		}
+		if hangs.Load() {
+			select {
+			case <-ctx.Done():
+			case <-t.Context().Done():
+			}
+		}
+		return memFault{err: atproto.ErrUnavailable}
+	}
+	c.names()
+	hangs.Store(true)
+	c.s().noteResponse("", nil)
+	ctx, cancel := context.WithTimeout(c.ctx(), staleReadTimeout-time.Second)
+	defer cancel()
+	_, err := c.get(ctx, "carol-web")
+	require.NoError(t, err)
+	for range 3 {
+		_, err = c.list(ctx)
+		require.NoError(t, err)
+	}
 }

@@ -25,6 +25,9 @@ func (s *Store) createFromRecord(ctx context.Context, m *mount, ref objectdb.Ref
 		m.undefer(uri.Key, uri.String())
 		return nil // Records of other repositories get an object only through an explicit binding.
 	}
+	if sn.Identity == nil && ref.Name != objectdb.PrefixedName(m.namePrefix(collection), uri.RKey) {
+		return objectdb.ErrMoved // The collection has changed since the name was chosen.
+	}
 	detached, err := s.db.IsDetached(ctx, ref.Workspace, uri)
 	if err != nil {
 		return err

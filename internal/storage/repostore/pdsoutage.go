@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
@@ -52,4 +53,20 @@ func (m *mount) retestOutage(ctx context.Context) error {
 	}
 	m.setOutage(nil)
 	return nil
+}
+
+// staleReadTimeout is how long a read waits for a repository that allows stale reads. It is long
+// enough for the first resync of a large repository, and well below the timeout of a request.
+const staleReadTimeout = 20 * time.Second
+
+// limitRead returns the context for a read's calls to the PDS. A PDS that answers only some calls
+// ends its known outage each time, so a failed barrier also shortens the wait.
+func (m *mount) limitRead(ctx context.Context) (context.Context, context.CancelFunc) {
+	switch {
+	case !m.StaleReads:
+		return context.WithCancel(ctx)
+	case m.knownOutage() != nil || m.stalled.Load():
+		return context.WithTimeout(ctx, m.hub.checkTimeout)
+	}
+	return context.WithTimeout(ctx, staleReadTimeout)
 }

@@ -28,6 +28,8 @@ type publicWrite struct {
 	obj       runtime.Object // the new object
 	direction mapping.Direction
 	final     bool // the write publishes the last status before the record is detached
+	// If unswapped is not nil, it is set when the PDS accepts the write without returning a commit.
+	unswapped *bool
 }
 
 // publishes reports whether the write comes from the publisher. Such a write does not change the
@@ -227,7 +229,10 @@ func (s *Store) confirm(ctx context.Context, w publicWrite, it *objectdb.Intent,
 		return res.Commit.Rev, finished, nil
 	}
 	changes := it.Target != "" && it.Target != it.Base // Some PDSes return no commit for any deletion.
-	if w.op == objectdb.OpCreate || changes && !w.publishes() {
+	if changes && w.unswapped != nil {
+		*w.unswapped = true
+	}
+	if w.op == objectdb.OpCreate || changes && w.unswapped != nil {
 		done, err := s.lostSwap(ctx, w, it, out)
 		return "", done, err
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 // Get returns the view after the PDS has confirmed that the view matches the record (invariant I7
-// in doc.go). It does not contact the PDS if the request has a resourceVersion, or if the caller is
-// internal.
+// in doc.go). It does not contact the PDS if the request has a resourceVersion, is marked with TrustView,
+// or comes from an internal caller.
 func (s *Store) Get(ctx context.Context, key string, opts storage.GetOptions, out runtime.Object) error {
 	ws, request := workspaces.From(ctx)
 	if opts.ResourceVersion != "" || !request || ws == workspaces.All {
@@ -24,7 +24,13 @@ func (s *Store) Get(ctx context.Context, key string, opts storage.GetOptions, ou
 	if err != nil {
 		return err
 	}
-	sn, err := s.current(ctx, ref)
+	var sn objectdb.Snapshot
+	if trustsView(ctx) {
+		sn, err = s.db.Read(ctx, ref)
+	}
+	if err == nil && !sn.Exists() { // Only the PDS can confirm an absence.
+		sn, err = s.current(ctx, ref)
+	}
 	if err != nil {
 		return s.fail(err, ref)
 	}
@@ -62,7 +68,9 @@ func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapsho
 	if m.Access == AccessNone {
 		return sn, nil
 	}
-	cid, err := fetch.currentCID(ctx, m, uri)
+	limited, cancel := m.limitRead(ctx)
+	defer cancel()
+	cid, err := fetch.currentCID(limited, m, uri)
 	if err != nil {
 		return sn, s.hub.staleOr(ctx, m, err)
 	}
@@ -70,7 +78,7 @@ func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapsho
 		return sn, nil
 	}
 	s.hub.step("get.before-ingest")
-	if err := s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}); err != nil {
+	if err := s.ingest(limited, m, uri.Key, ingestOptions{wait: true}); err != nil {
 		return sn, s.hub.staleOr(ctx, m, err)
 	}
 	return s.db.Read(ctx, ref)
@@ -134,7 +142,7 @@ func (s *Store) readViewAndRecord(ctx context.Context, ref objectdb.Ref) (sn obj
 		sn, err = s.db.Read(ctx, ref)
 		return sn, q, err
 	}
-	fetchCtx, cancel := context.WithCancel(ctx)
+	fetchCtx, cancel := m.limitRead(ctx)
 	defer cancel()
 	viewRead := make(chan struct{})
 	go func() {

@@ -37,8 +37,8 @@ func (m *mount) rebuild(ctx context.Context, todo []atproto.Key, held map[atprot
 		}
 	}
 	for collection, keys := range byCollection {
-		r := &rebuilder{Store: m.hub.storeFor(collection), m: m, held: held, export: objectdb.Export{Rev: rev}}
-		r.by, r.prefix = m.collection(collection), m.namePrefix(collection)
+		r := &rebuilder{Store: m.hub.storeFor(collection), m: m, held: held, export: objectdb.Export{Rev: rev}, by: m.collection(collection)}
+		r.prefix = m.namePrefix(r.by)
 		if err := r.all(ctx, keys); err != nil {
 			return nil, err
 		}

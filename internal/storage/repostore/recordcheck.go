@@ -15,15 +15,18 @@ import (
 // An update is computed from the view, which lags behind the record until an event arrives. A swap
 // reveals that lag. This file reveals it to the updates that end without a swap (invariant I8 in doc.go).
 
-type trustsViewKey struct{}
+type (
+	trustsViewKey struct{}
+	deletionKey   struct{}
+)
 
-// TrustView exempts an update from the check of its record. It is for the requests that guests
-// depend on, which must not call the PDS.
+// TrustView exempts a request for an existing object from the check of its record. It is for the
+// requests that guests depend on, which must not call the PDS.
 func TrustView(ctx context.Context) context.Context {
 	return TrustViewIf(ctx, func() bool { return true })
 }
 
-// TrustViewIf is like TrustView, but applies only if exempt returns true. The storage calls exempt
+// TrustViewIf is like TrustView, but applies only if exempt returns true. An update calls exempt
 // after the update function.
 func TrustViewIf(ctx context.Context, exempt func() bool) context.Context {
 	return context.WithValue(ctx, trustsViewKey{}, exempt)
@@ -34,38 +37,54 @@ func trustsView(ctx context.Context) bool {
 	return ok && exempt()
 }
 
-// checkRecord makes the check that a GET makes, at most once in each update. If it returns true,
-// the view sn was outdated, and the update must start again.
+// ForDeletion marks a delete request. It begins with a consistent read, so the update that makes the
+// object terminate need not check the record again.
+func ForDeletion(ctx context.Context) context.Context {
+	return context.WithValue(ctx, deletionKey{}, true)
+}
+
+// checkRecord makes the check that a GET makes, at most once in each update. If outdated is true, the
+// record no longer matched the view sn, and the update must start again.
 //
 // An outage causes only a warning, because an update that needs no swap must work without the PDS.
-func (u *update) checkRecord(ctx context.Context, sn objectdb.Snapshot) (outdated bool) {
-	if trustsView(ctx) {
-		return false
+func (u *update) checkRecord(ctx context.Context, sn objectdb.Snapshot) (outdated bool, err error) {
+	if trustsView(ctx) || ctx.Value(deletionKey{}) != nil {
+		return false, nil
 	}
 	if !u.checked {
-		u.checked = true
-		outdated, u.checkErr = u.ingestIfMoved(ctx, sn)
+		outdated, err = u.check(ctx, sn)
 	}
-	if u.checkErr != nil {
+	if u.unverified {
 		warning.AddWarning(ctx, "", fmt.Sprintf("AtprotoRepo %q is unavailable, so the record was not checked; "+
 			"this response ignores any recent edit by another client", u.mapper.Binding(sn.Obj).RepoName))
 	}
-	return outdated
+	return outdated, err
+}
+
+// check compares the view with the record. It fails if the PDS answers, but the edit that it reports
+// cannot be ingested.
+func (u *update) check(ctx context.Context, sn objectdb.Snapshot) (outdated bool, err error) {
+	outdated, err = u.ingestIfMoved(ctx, sn)
+	if outdated && err != nil && outageIn(err) == nil && !errors.Is(err, context.Canceled) {
+		return false, err
+	}
+	u.checked, u.unverified = true, err != nil
+	return outdated, nil
 }
 
 // checkBeforeTurn checks the record before the update queues for a contended object. A later check
 // would cost the update its turn, because it must not block the others while it waits for the PDS.
 func (u *update) checkBeforeTurn(ctx context.Context) error {
-	if mayBeExempt := ctx.Value(trustsViewKey{}) != nil; mayBeExempt || u.checked {
+	mayBeExempt := ctx.Value(trustsViewKey{}) != nil || ctx.Value(deletionKey{}) != nil
+	if mayBeExempt || u.checked {
 		return nil
 	}
 	sn, err := u.db.Read(ctx, u.ref)
 	if err != nil {
 		return err
 	}
-	u.checked = true
-	_, u.checkErr = u.ingestIfMoved(ctx, sn)
-	return nil
+	_, err = u.check(ctx, sn)
+	return err
 }
 
 // ingestIfMoved ingests the record if it differs from the view, and reports whether it differed. It

@@ -84,3 +84,37 @@ func TestUpdatesCheckAgainAfterAnOutageWithoutAnyRead(t *testing.T) {
 	require.Empty(t, warned)
 	require.Equal(t, "theirs", obj.Spec.Text)
 }
+
+// commitless is a PDS that omits the commit of a put, although its probe has not shown that.
+type commitless struct{ atproto.Repo }
+
+func (c commitless) PutRecord(ctx context.Context, key atproto.Key, value map[string]any, swap atproto.Swap) (atproto.PutResult, error) {
+	res, err := c.Repo.PutRecord(ctx, key, value, swap)
+	res.Commit = nil
+	return res, err
+}
+
+func TestPutWithoutACommitIsNeverRepeated(t *testing.T) {
+	t.Parallel()
+	r := newReplicaWithObject(t)
+	r.mount(AccessReadWrite, func(m *MountedRepo) { m.Repo = commitless{r.repo} })
+	_, err := r.update(r.ctx(), "o", "", public("new", "l"))
+	require.NoError(t, err)
+	_, err = r.update(r.ctx(), "o", "", func(w *widget) error { w.Spec.Text += "+"; return nil })
+	require.True(t, apierrors.IsTimeout(err), "got %v, want 504", err)
+	require.Equal(t, "new+", r.repo.value(recordKey("o"))["text"])
+}
+
+func TestUpdateFailsIfTheEditThatItFoundCannotBeRead(t *testing.T) {
+	t.Parallel()
+	r := newReplicaWithObject(t)
+	r.repo.editExternally(recordKey("o"), widgetRecord("theirs"))
+	r.repo.hook = func(_ context.Context, call string, _ atproto.Key) memFault {
+		if call == "prove" {
+			return memFault{err: atproto.ErrBadData}
+		}
+		return memFault{}
+	}
+	_, err := r.label(r.ctx(), "o", "l")
+	require.True(t, apierrors.IsServiceUnavailable(err), "got %v, want 503", err)
+}

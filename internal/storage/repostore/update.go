@@ -47,12 +47,14 @@ type update struct {
 	// outdated is true if another write has changed the view while this update computed a private write.
 	outdated bool
 	// checked is true once the update has compared the view with the record, or has tried to.
-	// checkErr is the reason why that has failed.
-	checked  bool
-	checkErr error
+	// unverified is true if an outage has prevented that.
+	checked, unverified bool
 	// committed is true if the record has been written but the private part is not in the view yet.
 	// From that point on, an error must not tell the client that nothing was written.
 	committed bool
+	// unswapped is true after a put without a commit. Normally another writer has stored the same
+	// record first, but the PDS may also have omitted the commit of this update.
+	unswapped bool
 	// raced is true if a public write lost a race and must be retried.
 	raced bool
 	// concluded is true if this update has already tried to publish the final status, which it does
@@ -115,8 +117,10 @@ func (u *update) once(ctx context.Context, first bool) (outcome, error) {
 		return u.createMissing(ctx)
 	}
 	done, err := u.change(ctx, sn)
-	if u.isRefusal(err) && u.checkRecord(ctx, sn) {
-		return again, nil
+	if u.isRefusal(err) {
+		if outdated, err := u.checkRecord(ctx, sn); outdated || err != nil {
+			return retryOr(err)
+		}
 	}
 	return done, err
 }
@@ -198,9 +202,10 @@ func (u *update) dispatch(ctx context.Context, sn objectdb.Snapshot, obj runtime
 	if err != nil {
 		return finished, err
 	}
-	swaps := !same && is.RepoName != "" // The deletion of an absent record also passes without a swap.
-	if !swaps && u.checkRecord(ctx, sn) {
-		return again, nil
+	if same || is.RepoName == "" { // No swap follows. Even the deletion of a record passes without one if the record is gone.
+		if outdated, err := u.checkRecord(ctx, sn); outdated || err != nil {
+			return retryOr(err)
+		}
 	}
 	if was != is || !same && (sn.Stamp.Bound() || sn.Intent != nil) {
 		u.object.Release()
@@ -231,8 +236,12 @@ func (u *update) dispatch(ctx context.Context, sn objectdb.Snapshot, obj runtime
 	if err != nil {
 		return finished, err
 	}
+	if u.unswapped { // A second put could apply the update twice.
+		return finished, fmt.Errorf("put %s: %w", uri, ErrOvertaken)
+	}
 	u.settleConflict(obj)
-	done, err := u.try(ctx, publicWrite{op: objectdb.OpUpdate, ref: u.ref, mount: m, uri: uri, base: sn.View, obj: obj, direction: mapping.Pushed}, u.out)
+	w := publicWrite{op: objectdb.OpUpdate, ref: u.ref, mount: m, uri: uri, base: sn.View, obj: obj, direction: mapping.Pushed, unswapped: &u.unswapped}
+	done, err := u.try(ctx, w, u.out)
 	u.raced = u.raced || done == again
 	return done, err
 }
@@ -254,7 +263,7 @@ func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, obje
 	}
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
 	if err == nil {
-		err = writable(m)
+		err = m.withNameAdvice(uri, writable(m))
 	}
 	return m, uri, err
 }

@@ -15,14 +15,20 @@ import (
 // learns nothing. A small read therefore has its own timeout, which is shorter once the outage lasts.
 const readTimeout, retestTimeout = 10 * time.Second, 2 * time.Second
 
+// retestPeriod is how long reads get the shorter timeout after one has failed with the longer one. A
+// store that has returned but is slow would otherwise never answer in time.
+const retestPeriod = 30 * time.Second
+
 // Watchdog turns an outage of the store into a prompt error.
 type Watchdog struct {
 	// Store is the name of the store's software. It defaults to etcd.
 	Store string
 
-	// downSince is when the first of the failed reads began. It is nil if the last read has succeeded.
-	downSince atomic.Pointer[time.Time]
+	outage atomic.Pointer[outage] // nil if the last read has succeeded
 }
+
+// outage has the start of the first failed read, and the end of the last one that had the longer timeout.
+type outage struct{ since, confirmed time.Time }
 
 // OutageError means that the store has not answered a read.
 type OutageError struct {
@@ -38,9 +44,9 @@ func (e *OutageError) Error() string {
 
 // Read runs a small read of the store. It returns an OutageError if the store does not answer in time.
 func (w *Watchdog) Read(ctx context.Context, read func(context.Context) error) error {
-	begin, since := time.Now(), w.downSince.Load()
-	timeout, lasting := readTimeout, since != nil && begin.Sub(*since) >= readTimeout
-	if lasting {
+	begin, known := time.Now(), w.outage.Load()
+	timeout, lasting := readTimeout, known != nil && begin.Sub(known.since) >= readTimeout
+	if lasting && begin.Sub(known.confirmed) < retestPeriod {
 		timeout = retestTimeout
 	}
 	within, cancel := context.WithTimeout(ctx, timeout)
@@ -49,10 +55,13 @@ func (w *Watchdog) Read(ctx context.Context, read func(context.Context) error) e
 	switch {
 	case ctx.Err() != nil:
 		return err
-	case err != nil && (within.Err() != nil || status.Code(err) == codes.Unavailable):
-		w.downSince.CompareAndSwap(nil, &begin)
-		return &OutageError{store: cmp.Or(w.Store, "etcd"), Lasting: lasting}
+	case err == nil || within.Err() == nil && status.Code(err) != codes.Unavailable:
+		w.outage.Store(nil)
+		return err
+	case known == nil:
+		w.outage.CompareAndSwap(nil, &outage{since: begin, confirmed: time.Now()})
+	case timeout == readTimeout:
+		w.outage.CompareAndSwap(known, &outage{since: known.since, confirmed: time.Now()})
 	}
-	w.downSince.Store(nil)
-	return err
+	return &OutageError{store: cmp.Or(w.Store, "etcd"), Lasting: lasting}
 }

@@ -92,7 +92,8 @@ func validateNamePrefix(prefix string, path *field.Path) field.ErrorList {
 		return nil
 	}
 	return field.ErrorList{field.Invalid(path, printable.Value(prefix), fmt.Sprintf(
-		`must be the beginning of a name: use at most %d lower-case letters, digits, "-" and ".", as in "bob-"`, maxNamePrefix))}
+		`must be the beginning of a name: use at most %d lower-case letters, digits, "-" and ".", start with a letter or digit, `+
+			`and put "." only between those, as in "bob-"`, maxNamePrefix))}
 }
 
 // validateCollectionStatusUpdate checks a collection's status. collection is the atproto collection
