@@ -210,7 +210,7 @@ func TestCollectionOfAWrittenRepo(t *testing.T) {
 	}
 	put(t, bob, "taken")
 	w.collect(t, "bobs", "bob")
-	w.shows(t, "bobs", []string{"by-name!", "one", "taken?"}, "Ready=Serving", "Truncated=AllServed")
+	w.shows(t, "bobs", []string{"by-name!", "one", "taken?"}, "Ready=Serving", "Truncated=NameConflict")
 	put(t, bob, "two")
 	w.shows(t, "bobs", []string{"by-name!", "one", "taken?", "two"})
 	if _, err := bob.DeleteRecord(t.Context(), infraKey("two"), atproto.Swap{Any: true}); err != nil {

@@ -17,8 +17,8 @@ func (r *replica) side(a Access) *memRepo {
 }
 
 // In this test, a create request finds that its record already exists. The record would never get
-// an object with the requested name, so a retry cannot help. The request must fail with 422 after a
-// single putRecord call.
+// an object with the requested name, so a retry cannot help. The request must fail with 422 after at
+// most one putRecord call.
 func TestCreateOverARecordThatIsNotServed(t *testing.T) {
 	r := newReplicaWithObject(t)
 	side := r.side(AccessReadWrite)
@@ -38,8 +38,8 @@ func TestCreateOverARecordThatIsNotServed(t *testing.T) {
 	if _, err := r.create(r.ctx(), w.copy()); !apierrors.IsInvalid(err) {
 		t.Errorf("create over a record that is served under another name: %v, want 422", err)
 	}
-	if n := side.count("put"); n != 1 {
-		t.Errorf("got %d puts, want 1", n)
+	if n := side.count("put"); n != 0 {
+		t.Errorf("got %d puts, want none", n)
 	}
 }
 

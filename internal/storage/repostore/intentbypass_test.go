@@ -153,7 +153,7 @@ func TestOwnerResumesAfterPrivateWriteBypassedIt(t *testing.T) {
 				gate.reached(t)
 				a.clock.jump(time.Hour)
 				b.noPause(func() {
-					if _, err := b.update(b.ctx(), "o", "", func(w *widget) error { setLabel(w, "w2"); w.Spec.Secret = "w2"; return nil }); err != nil {
+					if _, err := b.update(TrustView(b.ctx()), "o", "", func(w *widget) error { setLabel(w, "w2"); w.Spec.Secret = "w2"; return nil }); err != nil {
 						t.Fatal(err)
 					}
 				})
@@ -214,7 +214,7 @@ func TestDeletionResumesAfterPrivateWriteBypassedIt(t *testing.T) {
 	w1 := start(func() (*widget, error) { return nil, a.deleteAt(a.ctx(), "o", obj.ResourceVersion) })
 	gate.reached(t)
 	a.clock.jump(time.Hour)
-	if _, err := b.label(b.ctx(), "o", "w2"); err != nil {
+	if _, err := b.label(TrustView(b.ctx()), "o", "w2"); err != nil {
 		t.Fatal(err)
 	}
 	gate.release()

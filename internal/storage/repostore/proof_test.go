@@ -18,7 +18,7 @@ func TestIngestOfAnObjectThatIsWrittenAllTheTime(t *testing.T) {
 	for i, label := range []string{"one", "two", "three"} {
 		// The first attempt calls the PDS. Later attempts only reread etcd.
 		write.reached(t)
-		if _, err := a.label(a.ctx(), "o", label); err != nil {
+		if _, err := a.label(TrustView(a.ctx()), "o", label); err != nil {
 			t.Fatal(err)
 		}
 		done := write

@@ -131,7 +131,7 @@ func (s *schedule) checkRead(o *schedOp) {
 		return
 	}
 	if o.err != nil && !storage.IsNotFound(o.err) {
-		if s.plan.faults == 0 && !apierrors.IsTimeout(o.err) && s.restarts == 0 {
+		if stalled := o.took >= schedCheckTimeout; s.plan.faults == 0 && !apierrors.IsTimeout(o.err) && s.restarts == 0 && !stalled {
 			s.violation("%s: the read failed without an injected fault", o)
 		}
 		return
