@@ -10,7 +10,7 @@ import (
 
 // referenceAccounts is the number of tests that can use the reference PDS. Each test gets its own
 // account.
-const referenceAccounts = 28
+const referenceAccounts = 32
 
 var reference struct {
 	once   sync.Once
