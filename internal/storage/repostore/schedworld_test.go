@@ -61,6 +61,7 @@ type schedule struct {
 	stopping bool
 	restarts int
 	faults   int
+	jumped   bool     // time has jumped, so a pending call of the PDS may have timed out
 	dropped  bool     // an event was lost
 	found    []string // violations
 }
@@ -217,6 +218,7 @@ func (s *schedule) next(stay int) {
 		return
 	case what == 30 && s.plan.jumps > 0:
 		s.plan.jumps--
+		s.jumped = true
 		s.pass([]time.Duration{time.Second, schedTerm + time.Second}[c.pick(2)])
 		return
 	case what >= 27 && what < 30 && s.repo.land():
