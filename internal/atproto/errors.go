@@ -55,12 +55,17 @@ type RateLimitError struct {
 	Host string
 	// RetryAfter is how long to wait before retrying. It is at least one second.
 	RetryAfter time.Duration
+	// Unstated is true if the PDS has not said when the limit resets, so RetryAfter is only a minimum.
+	Unstated bool
 	// Local is true if the local request budget rejected the request before it was sent.
 	Local bool
 }
 
 // Error implements error.
 func (e *RateLimitError) Error() string {
+	if e.Unstated {
+		return fmt.Sprintf("the PDS %s limits requests, and does not say for how long", e.Host)
+	}
 	who := "the PDS"
 	if e.Local {
 		who = "the request budget for"

@@ -21,6 +21,10 @@ import (
 // immediately.
 const loginHoldOff, longestHoldOff = 30 * time.Second, 6 * time.Hour
 
+// After a login that got no answer, the next one waits for outageHoldOff. The period triples with
+// each failure, up to longestOutageHoldOff, because the PDS counts these logins too.
+const outageHoldOff, longestOutageHoldOff = time.Second, 8 * time.Minute
+
 // PasswordAuth is a session opened with a password or an app password
 // (com.atproto.server.createSession and refreshSession).
 type PasswordAuth struct {
@@ -41,11 +45,13 @@ type PasswordAuth struct {
 	generation uint64
 	// access and refresh are the session's tokens. They are empty if there is no session.
 	access, refresh string
-	// The field refused caches the error of the last rejected login. The cached error expires at
+	// The field refused caches the error of the last failed login. The cached error expires at
 	// refusedUntil. The field refusals counts the consecutive rejections.
 	refused      error
 	refusedUntil time.Time
 	refusals     int
+	// outageWait is the delay after the last login that got no answer, or zero.
+	outageWait time.Duration
 }
 
 var _ Auth = (*PasswordAuth)(nil)
@@ -161,27 +167,27 @@ func (a *PasswordAuth) adopt(ctx context.Context, s session) error {
 	defer a.mu.Unlock()
 	a.generation++
 	a.access, a.refresh = s.AccessJwt, s.RefreshJwt
-	a.refused, a.refusals = nil, 0
+	a.refused, a.refusals, a.outageWait = nil, 0, 0
 	return nil
 }
 
-// holdOff delays the next login if err shows that the PDS rejected a login. It ignores network
-// failures.
+// holdOff delays the next login after one has failed with err, unless the PDS has not received it.
 func (a *PasswordAuth) holdOff(err error) {
-	wait := loginHoldOff
-	switch {
-	case errors.Is(err, ErrRateLimited):
-		wait = max(wait, RetryAfter(err))
-	case errors.Is(err, ErrUnauthorized), errors.Is(err, ErrRepoInactive):
-	default:
+	if _, ok := errors.AsType[*unsent](err); ok {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	// The PDS limits logins per day. Without a growing delay, a wrong password would exhaust that
-	// limit, and the corrected password would be rejected too.
-	wait = max(wait, min(loginHoldOff<<min(a.refusals, 16), longestHoldOff))
-	a.refusals++
+	var wait time.Duration
+	if errors.Is(err, ErrRateLimited) || errors.Is(err, ErrUnauthorized) || errors.Is(err, ErrRepoInactive) {
+		// The PDS limits logins per day. Without a growing delay, a wrong password would exhaust that
+		// limit, and the corrected password would be rejected too.
+		wait = max(RetryAfter(err), min(loginHoldOff<<min(a.refusals, 16), longestHoldOff))
+		a.refusals++
+	} else {
+		a.outageWait = min(max(3*a.outageWait, outageHoldOff), longestOutageHoldOff)
+		wait = a.outageWait
+	}
 	a.refused, a.refusedUntil = err, a.clock.Now().Add(wait)
 }
 

@@ -290,6 +290,9 @@ func (r *rpc) transportError(ctx context.Context, c *call, sent bool, err error)
 		sentinel = ErrUnknownOutcome
 	}
 	wrapped := fmt.Errorf("%s at %s: %w: %w", c.method, r.host, sentinel, err)
+	if !sent {
+		wrapped = &unsent{wrapped}
+	}
 	// A call that timed out is not retried, because the caller has already waited for the full
 	// timeout.
 	if c.post || ctx.Err() != nil || errors.Is(err, pdsnet.ErrAddressRefused) {
@@ -303,3 +306,9 @@ type transient struct{ error }
 
 // Unwrap returns the underlying error.
 func (t *transient) Unwrap() error { return t.error }
+
+// unsent marks a call that failed before its request was sent.
+type unsent struct{ error }
+
+// Unwrap returns the underlying error.
+func (u *unsent) Unwrap() error { return u.error }

@@ -82,7 +82,8 @@ var sessionMethods = []string{"com.atproto.server.createSession", "com.atproto.s
 // call changes a repository.
 func classify(e *XRPCError, write bool, h http.Header, now time.Time) error {
 	if e.Status == http.StatusTooManyRequests || e.Name == "RateLimitExceeded" {
-		return &RateLimitError{Host: e.Host, RetryAfter: budget.RetryAfter(h, now)}
+		wait, stated := budget.RetryAfter(h, now)
+		return &RateLimitError{Host: e.Host, RetryAfter: wait, Unstated: !stated}
 	}
 	if e.Status >= 500 {
 		// The outcome of a write is unknown after a server error. The error can come from a gateway
@@ -97,6 +98,9 @@ func classify(e *XRPCError, write bool, h http.Header, now time.Time) error {
 	}
 	switch e.Status {
 	case http.StatusUnauthorized, http.StatusForbidden:
+		if isProxyRefusal(e, h) {
+			return ErrUnavailable
+		}
 		return ErrUnauthorized
 	case http.StatusRequestEntityTooLarge:
 		return ErrTooLarge
@@ -122,6 +126,13 @@ func classify(e *XRPCError, write bool, h http.Header, now time.Time) error {
 	// unimplemented methods. Nothing was written, and the response reveals nothing about the
 	// record.
 	return ErrUnavailable
+}
+
+// isProxyRefusal reports whether a 401 or 403 response comes from a server in front of the PDS,
+// which knows nothing about the credentials. Some PDSes refuse a token with a 401 in plain text.
+func isProxyRefusal(e *XRPCError, h http.Header) bool {
+	isPage := strings.HasPrefix(h.Get("Content-Type"), "text/html")
+	return e.Name == "" && (isPage || e.Status == http.StatusForbidden)
 }
 
 // renewable reports whether new credentials could resolve the error.

@@ -38,6 +38,7 @@ func TestClassify(t *testing.T) {
 		{400, "InvalidToken", "", ErrUnauthorized, ErrUnauthorized},
 		{401, "AuthMissing", "", ErrUnauthorized, ErrUnauthorized},
 		{401, "", "", ErrUnauthorized, ErrUnauthorized},
+		{403, "", "", ErrUnavailable, ErrUnavailable},
 		{403, "Forbidden", "", ErrUnauthorized, ErrUnauthorized},
 		{413, "PayloadTooLargeError", "", ErrTooLarge, ErrTooLarge},
 		{413, "", "", ErrTooLarge, ErrTooLarge},

@@ -54,8 +54,8 @@ type Budget struct {
 	queue  fairQueue
 	turn   *rate.Reservation
 	turnAt time.Time
-	// paused is the time until which requests to the host are paused after a 429.
-	paused time.Time
+	// paused stops all requests to the host after a 429.
+	paused pause
 	// accounts maps the DID of each account that wrote recently to its *WritePoints. If an account
 	// is evicted from this cache, its next write is allowed. The response to that write adds the
 	// account again.
@@ -73,8 +73,8 @@ type WritePoints struct {
 	Limit, Left int
 	// Reset is the time at which the window ends.
 	Reset time.Time
-	// paused is when this account may write again after a 429.
-	paused time.Time
+	// paused stops this account's writes after a 429.
+	paused pause
 }
 
 // SameWindow reports whether p and other describe the same window of the same rate limit. It
@@ -107,8 +107,8 @@ func New(host string, o Options) *Budget {
 func (b *Budget) PausedUntil() time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !awake.Reached(b.paused, b.clock.Now()) {
-		return b.paused
+	if !awake.Reached(b.paused.until, b.clock.Now()) {
+		return b.paused.until
 	}
 	return time.Time{}
 }
@@ -163,10 +163,10 @@ func (b *Budget) blocked(r Request) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.clock.Now()
-	wait, why := awake.Remaining(b.paused, now), metrics.RefusedHost
+	wait, why := awake.Remaining(b.paused.until, now), metrics.RefusedHost
 	if r.Write {
-		if p := b.account(r.Account); p != nil && awake.Remaining(p.paused, now) > wait {
-			wait, why = awake.Remaining(p.paused, now), metrics.RefusedAccount
+		if p := b.account(r.Account); p != nil && awake.Remaining(p.paused.until, now) > wait {
+			wait, why = awake.Remaining(p.paused.until, now), metrics.RefusedAccount
 		}
 	}
 	if wait > 0 {
@@ -188,7 +188,7 @@ func (b *Budget) refuse(wait time.Duration, why string) error {
 //   - After any other request, all requests to the host are paused.
 func (b *Budget) Observe(r Request, status int, h http.Header) {
 	limit, left, limited := pointsOf(h)
-	if status != http.StatusTooManyRequests && !(r.Write && (limited || status == http.StatusOK)) {
+	if r.Write && !limited && status != http.StatusOK && status != http.StatusTooManyRequests {
 		return
 	}
 	now := b.clock.Now()
@@ -207,10 +207,8 @@ func (b *Budget) Observe(r Request, status int, h http.Header) {
 			}
 			p.Limit, p.Left, p.Reset = limit, left, reset
 		}
-		if status == http.StatusTooManyRequests {
-			p.paused = now.Add(RetryAfter(h, now))
-		}
+		p.paused.observe(status, h, now)
 	case !strings.HasPrefix(r.Method, "com.atproto.server."):
-		b.paused = now.Add(RetryAfter(h, now))
+		b.paused.observe(status, h, now)
 	}
 }

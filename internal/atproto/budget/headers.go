@@ -7,24 +7,26 @@ import (
 )
 
 // RetryAfter returns the delay that a PDS requests. The result is at least one second and at most
-// one day. The delay comes from one of two headers:
+// one day. If no header states a delay, stated is false. The delay comes from one of two headers:
 //
 //   - Retry-After contains a number of seconds or a date.
 //   - RateLimit-Reset contains a Unix time if the reference PDS sends it. The IETF draft specifies
-//     a number of seconds instead.
-func RetryAfter(h http.Header, now time.Time) time.Duration {
-	var d time.Duration
-	if t, ok := resetOf(h, now); ok {
-		d = t.Sub(now)
+//     a number of seconds instead. The header is ignored if its limit is not used up, because a
+//     proxy or an entryway has then applied another limit.
+func RetryAfter(h http.Header, now time.Time) (d time.Duration, stated bool) {
+	_, left, limited := pointsOf(h)
+	usedUp := !limited || left <= 0
+	if t, ok := resetOf(h, now); ok && usedUp {
+		d, stated = t.Sub(now), true
 	}
 	if v := h.Get("Retry-After"); v != "" {
 		if n, err := strconv.ParseInt(v, 10, 32); err == nil {
-			d = max(d, time.Duration(n)*time.Second)
+			d, stated = max(d, time.Duration(n)*time.Second), true
 		} else if t, err := http.ParseTime(v); err == nil {
-			d = max(d, t.Sub(now))
+			d, stated = max(d, t.Sub(now)), true
 		}
 	}
-	return min(max(d, time.Second), 24*time.Hour)
+	return min(max(d, time.Second), 24*time.Hour), stated
 }
 
 // epochSeconds is the smallest value of RateLimit-Reset that is treated as a Unix time instead of a

@@ -23,7 +23,7 @@ func TestRetryAfter(t *testing.T) {
 		{http.Header{"Ratelimit-Reset": {"1700000000"}}, time.Second},
 		{http.Header{"Retry-After": {"99999999"}}, 24 * time.Hour},
 	} {
-		if got := RetryAfter(tc.header, now); got != tc.want {
+		if got, _ := RetryAfter(tc.header, now); got != tc.want {
 			t.Errorf("%v: %v, want %v", tc.header, got, tc.want)
 		}
 	}
