@@ -33,7 +33,8 @@ type DIDResolver struct {
 	DialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Resolve reads the DID document of did. It returns ErrRepoNotFound if the document does not exist.
+// Resolve reads the DID document of did. It returns ErrRepoNotFound if the document does not exist,
+// and ErrDirectoryUnavailable if its server gives no answer.
 func (r *DIDResolver) Resolve(ctx context.Context, did string) (*identity.Identity, error) {
 	d, err := syntax.ParseDID(did)
 	if err != nil {
@@ -124,7 +125,7 @@ func (r *DIDResolver) get(ctx context.Context, target string, limit int64) ([]by
 	req.Header.Set("User-Agent", defaultUserAgent)
 	resp, err := r.HTTP.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", noAnswer(err), err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	switch resp.StatusCode {
@@ -132,12 +133,12 @@ func (r *DIDResolver) get(ctx context.Context, target string, limit int64) ([]by
 	case http.StatusNotFound, http.StatusGone:
 		return nil, fmt.Errorf("%w: HTTP %d", ErrRepoNotFound, resp.StatusCode)
 	default:
-		return nil, fmt.Errorf("%w: HTTP %d", ErrUnavailable, resp.StatusCode)
+		return nil, fmt.Errorf("%w: HTTP %d from %s", ErrDirectoryUnavailable, resp.StatusCode, req.URL.Host)
 	}
 	body := &limitedReader{r: resp.Body, left: limit}
 	b, err := io.ReadAll(body)
 	if body.failed != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnavailable, body.failed)
+		return nil, fmt.Errorf("%w: %w", ErrDirectoryUnavailable, body.failed)
 	}
 	return b, err
 }

@@ -38,6 +38,9 @@ var (
 	// fails with it was not applied. If the PDS's address is not allowed, the error also matches
 	// pdsnet.ErrAddressRefused.
 	ErrUnavailable = errors.New("PDS unavailable")
+	// ErrDirectoryUnavailable means that the server of a DID document gave no answer. That server
+	// is the did:plc directory, or the host of a did:web. The error also matches ErrUnavailable.
+	ErrDirectoryUnavailable error = directoryError{}
 	// ErrUnknownOutcome means that a write was sent and its response was lost. The write may have
 	// been applied, or may be applied later.
 	ErrUnknownOutcome = errors.New("outcome unknown")

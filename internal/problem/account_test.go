@@ -32,6 +32,12 @@ func TestAnAnswerOfThePDSIsNotBlamedOnTheNetwork(t *testing.T) {
 		{"Authorized=False", "RateLimited", "rate limit"},
 		{"Reachable=False", "AddressRefused", "--allow-private-addresses"},
 		{"Reachable=False", "Unavailable", "Check your network"},
+		{"Reachable=False", "DirectoryUnavailable", "The directory"},
+		{"Authorized=False", "DirectoryUnavailable", "The directory"},
+		{"Reachable=False", "OtherPDS", "Remove spec.pds"},
+		{"Reachable=False", "Refused", "Log in again"},
+		{"Authorized=False", "Refused", "Log in again"},
+		{"Authorized=False", "Unavailable", "credentials are not at fault"},
 	} {
 		problems := List(withCondition(onAccount, tc.condition, tc.reason), now)
 		require.Len(t, problems, 1)

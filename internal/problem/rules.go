@@ -80,9 +80,16 @@ var (
 			remedy: "The account was not found. If it has moved, remove or correct spec.pds. If it was deleted, connect a new account, and use the command recover"},
 		{condition: v1alpha1.ConditionReachable, reason: "AddressRefused", severity: Critical,
 			remedy: "The PDS has a private address. Start the server with --allow-private-addresses (standalone: allowPrivateAddresses)"},
+		{condition: v1alpha1.ConditionReachable, reason: "DirectoryUnavailable", severity: Critical, remedy: directoryRemedy},
+		{condition: v1alpha1.ConditionReachable, reason: "OtherPDS", severity: Critical,
+			remedy: "Remove spec.pds, which names a server that does not serve the account's repository"},
+		{condition: v1alpha1.ConditionReachable, reason: "Refused", severity: Critical, remedy: loginRemedy},
 		{condition: v1alpha1.ConditionReachable, status: isFalse, severity: Critical, remedy: "Check your network and the account's PDS"},
 		{condition: v1alpha1.ConditionAuthorized, reason: "AccountInactive", severity: Critical, remedy: inactiveRemedy},
 		{condition: v1alpha1.ConditionAuthorized, reason: "RateLimited", severity: Critical, remedy: rateLimitRemedy},
+		{condition: v1alpha1.ConditionAuthorized, reason: "DirectoryUnavailable", severity: Critical, remedy: directoryRemedy},
+		{condition: v1alpha1.ConditionAuthorized, reason: "Unavailable", severity: Critical,
+			remedy: "The PDS or its login service does not answer, so the session cannot be checked or renewed. Your credentials are not at fault. Check the PDS and any proxy in front of it"},
 		{condition: v1alpha1.ConditionAuthorized, status: isFalse, severity: Critical, remedy: loginRemedy},
 		{condition: v1alpha1.ConditionInUse, status: isTrue, severity: Warning,
 			remedy: "The AtprotoRepo is being deleted, and accepts no new objects. Its deletion waits for the listed objects"},
@@ -121,6 +128,8 @@ var (
 const deliveryRemedy = "Check the URL and its receiver. The delivery is retried within five minutes"
 
 const inactiveRemedy = "The account is deactivated, suspended or taken down. Activate it at its PDS, or ask the PDS's operator. If it has moved, remove or correct spec.pds"
+
+const directoryRemedy = "The directory that serves the account's DID document does not answer. Check your network, or wait for the directory. The server retries by itself"
 
 const rateLimitRemedy = "Wait until the PDS resets its rate limit, and stop other programs that use up that limit"
 

@@ -138,8 +138,8 @@ func (s *status) reportLogin(ctx context.Context, r *report) {
 	} else {
 		r.line("Login", "password, which does not expire")
 	}
-	if meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionAuthorized) {
-		r.line("", "The service cannot log in. Unless the PDS is down, log in again with: %s", login)
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionAuthorized); c != nil && c.Reason == "Refused" {
+		r.line("", "The PDS refuses this login. Log in again with: %s", login)
 	} else if s.service().repo == nil {
 		r.line("", "Only a running service can tell whether the PDS accepts this login.")
 	}

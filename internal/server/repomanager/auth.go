@@ -17,6 +17,7 @@ type rotatingAuth struct {
 	provider        credentials.Provider
 	workspace, name string
 	make            func(credentials.Credentials) (atproto.Auth, error)
+	health          sessionHealth
 
 	mu    sync.Mutex // guards the fields below
 	creds credentials.Credentials
@@ -30,6 +31,16 @@ var _ atproto.NonceAuth = (*rotatingAuth)(nil)
 
 // Authorize implements atproto.Auth.
 func (r *rotatingAuth) Authorize(ctx context.Context, req *http.Request) (uint64, error) {
+	generation, err := r.authorize(ctx, req)
+	if err != nil {
+		r.health.failed(ctx, 0, err)
+		return 0, err
+	}
+	r.health.issued(generation)
+	return generation, nil
+}
+
+func (r *rotatingAuth) authorize(ctx context.Context, req *http.Request) (uint64, error) {
 	inner, epoch, err := r.current(ctx)
 	if err != nil {
 		return 0, err
@@ -51,6 +62,14 @@ func (r *rotatingAuth) Authorize(ctx context.Context, req *http.Request) (uint64
 
 // Renew implements atproto.Auth.
 func (r *rotatingAuth) Renew(ctx context.Context, generation uint64) error {
+	err := r.renew(ctx, generation)
+	if err != nil {
+		r.health.failed(ctx, generation, err)
+	}
+	return err
+}
+
+func (r *rotatingAuth) renew(ctx context.Context, generation uint64) error {
 	inner, epoch, err := r.current(ctx)
 	if err != nil {
 		return err

@@ -121,7 +121,7 @@ func (m *Manager) ensureConnection(k key, r *repo, obj *v1alpha1.AtprotoRepo, a 
 	}
 	r.mu.Lock()
 	r.conn, r.resolved, r.connectErr = conn, false, nil
-	r.authorized, r.authChecked = nil, time.Time{}
+	r.authorized, r.authChecked, r.checkLackedTokens = nil, time.Time{}, false
 	r.swap, r.swapErr, r.probes = savedSwapResult(obj, rt), nil, probeBackoff{}
 	r.mu.Unlock()
 	if old != nil {

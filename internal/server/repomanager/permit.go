@@ -89,11 +89,14 @@ func pdsOf(ident *identity.Identity) string {
 	return host
 }
 
-// loginError converts a failed identity lookup to a login error. It does not wrap err, because
-// callers would mistake a missing identity for a missing repository.
+// loginError converts a failed identity lookup to a login error. It does not wrap the error for a
+// missing identity, which callers would mistake for a missing repository.
 func loginError(err error, what string) error {
 	if errors.Is(err, atproto.ErrRepoNotFound) || errors.Is(err, atproto.ErrBadData) {
 		return fmt.Errorf("%w: %s (%s)", atproto.ErrUnauthorized, what, err.Error())
+	}
+	if errors.Is(err, atproto.ErrDirectoryUnavailable) {
+		return fmt.Errorf("cannot check where the password may be sent: %w", err)
 	}
 	return fmt.Errorf("%w: %s (%s)", atproto.ErrUnavailable, what, err.Error())
 }

@@ -24,7 +24,7 @@ const (
 	// resolveAnyway is how often the DID document is read while the PDS works. The account may have
 	// moved even though its old PDS still works. That PDS may keep a copy of the repository and
 	// still accept writes.
-	resolveAnyway = 10 * time.Minute
+	resolveAnyway = 5 * time.Minute
 	// unsettledEvery is how often an AtprotoRepo is reconciled while its Ready condition is
 	// Unknown.
 	unsettledEvery = 50 * time.Millisecond
@@ -139,16 +139,20 @@ func (r *repo) mayHaveMoved(obj *v1alpha1.AtprotoRepo, state repostore.RepoState
 // authorize checks that the PDS accepts the credentials. A success is cached for authEvery.
 func (m *Manager) authorize(ctx context.Context, r *repo) error {
 	r.mu.Lock()
-	fresh := r.authorized == nil && awake.Elapsed(r.authChecked, m.Clock.Now()) < authEvery
+	fresh := r.authorized == nil && r.sessionFailureLocked() == nil && awake.Elapsed(r.authChecked, m.Clock.Now()) < authEvery
 	r.mu.Unlock()
 	if fresh {
 		return nil
 	}
 	r.conn.auth.reloadSession(ctx)
 	err := r.conn.client.CheckAuth(ctx)
+	if err == nil {
+		r.conn.auth.health.accepted()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.authorized, r.authChecked = err, m.Clock.Now()
+	r.checkLackedTokens = r.sessionFailureLocked() != nil
 	return err
 }
 
@@ -194,6 +198,8 @@ func reasonOf(err error) string {
 		return "BadData"
 	case errors.Is(err, pdsnet.ErrAddressRefused):
 		return "AddressRefused"
+	case errors.Is(err, atproto.ErrDirectoryUnavailable):
+		return "DirectoryUnavailable"
 	default:
 		return "Unavailable"
 	}

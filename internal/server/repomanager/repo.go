@@ -36,6 +36,9 @@ type repo struct {
 	swap    checkResult
 	swapErr error
 	probes  probeBackoff
+	// checkLackedTokens is true if the last check of the credentials failed because the session
+	// could not get tokens.
+	checkLackedTokens bool
 	// wrote is when the status was last written.
 	wrote time.Time
 	// reconciles counts completed reconciles. The fields above change only during a reconcile.
@@ -83,6 +86,7 @@ type observedState struct {
 	conflicts        string
 	workspace        presence
 	executor         repostore.ExecutorState
+	sessionFails     bool
 }
 
 // snapshot returns the current inputs of the status. The second result is true if the status
@@ -95,7 +99,7 @@ func (r *repo) snapshot(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, wo
 	}
 	s = observedState{
 		obj, r.reconciles, state.Rev, state.Streaming, state.Polling, state.AccountChangedAt, state.Beyond,
-		describeConflicts(state.Conflicts), workspace, state.Executor,
+		describeConflicts(state.Conflicts), workspace, state.Executor, r.sessionFailureLocked() != nil,
 	}
 	return s, s == r.shown
 }

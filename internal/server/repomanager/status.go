@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -97,6 +98,8 @@ func (c conditions) reachable(r *repo, state repostore.RepoState, mounted bool) 
 	switch {
 	case r.conn == nil && r.connectErr != nil:
 		v, reason = unknown, "NotConnected"
+	case r.conn == nil && errors.Is(r.resolveErr, atproto.ErrDirectoryUnavailable):
+		v, reason, message = no, reasonOf(r.resolveErr), r.resolveErr.Error()
 	case r.conn == nil && r.resolveErr != nil:
 		v, reason, message = no, "NotResolved", r.resolveErr.Error()
 	case !mounted:
@@ -105,6 +108,9 @@ func (c conditions) reachable(r *repo, state repostore.RepoState, mounted bool) 
 		v, reason, message = no, reasonOf(state.Err), state.Err.Error()
 		if r.conn != nil && r.declaredPDS != "" && r.declaredPDS != r.conn.pds {
 			message += fmt.Sprintf("; the repository is read from %s, but the account's DID document names %.200s: remove or correct spec.pds", r.conn.pds, r.declaredPDS)
+			if errors.Is(state.Err, atproto.ErrUnauthorized) && r.sessionFailureLocked() == nil {
+				reason = "OtherPDS" // An entryway refuses to serve repositories.
+			}
 		}
 	case state.IngestedRev == "":
 		v, reason = unknown, "Connecting"
@@ -150,13 +156,13 @@ func (c conditions) truncated(state repostore.RepoState, mounted bool) {
 
 func (c conditions) authorized(r *repo, obj *v1alpha1.AtprotoRepo) checkResult {
 	v, reason, message := yes, "Accepted", ""
-	switch {
+	switch err := r.authErrLocked(); {
 	case obj.Spec.CredentialsRef == nil:
 		v, reason, message = no, "NoCredentials", "spec.credentialsRef is empty: specify the credentials, or set spec.access to Read"
 	case r.authChecked.IsZero():
 		v, reason = unknown, "NotAsked"
-	case r.authorized != nil:
-		v, reason, message = no, reasonOf(r.authorized), r.authorized.Error()
+	case err != nil:
+		v, reason, message = no, reasonOf(err), err.Error()
 	}
 	c.set(v1alpha1.ConditionAuthorized, v, reason, message)
 	return v
