@@ -14,6 +14,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 	"socialweb.computer/infra-apiserver/internal/util/sleep"
@@ -33,7 +34,7 @@ const (
 
 // AutoOptions configures NewAuto.
 type AutoOptions struct {
-	// Stream describes the PDS. Collections is required.
+	// Stream describes the PDS. Collections is required, and Latest must be nil.
 	Stream
 	// Client returns a client for an account on the PDS. It is required.
 	Client func(did string) (*atproto.Client, error)
@@ -158,7 +159,9 @@ func (a *Auto) Run(ctx context.Context) error {
 func (a *Auto) stream(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	f := firehoseFor(FirehoseOptions{Stream: a.pdsStream()}, a.hub)
+	s := a.pdsStream()
+	s.Latest = a.latest
+	f := firehoseFor(FirehoseOptions{Stream: s}, a.hub)
 	f.meter = func(bytes int, m *message) {
 		if a.spend(a.cost(bytes, m)) < 0 {
 			cancel()
@@ -167,6 +170,15 @@ func (a *Auto) stream(ctx context.Context) {
 	a.firehose.Store(f)
 	defer a.firehose.Store(nil)
 	_ = f.Run(ctx) // Run always returns nil
+}
+
+// latest reads the latest commit of a repository for the backstop of the firehose.
+func (a *Auto) latest(ctx context.Context, did string) (atproto.Commit, error) {
+	client, err := a.o.Client(did)
+	if err != nil {
+		return atproto.Commit{}, err
+	}
+	return client.LatestCommit(budget.Housekeeping(ctx))
 }
 
 // poll polls until the firehose is quiet or ctx is canceled.

@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -329,4 +331,59 @@ func waitFor(t *testing.T, what string, done func() bool) {
 		}
 		return nil
 	})
+}
+
+// countPolls sends the polls through a proxy that counts those of alice.
+func countPolls(t *testing.T, e *autoEnv, o *events.AutoOptions, polls *atomic.Int32) {
+	t.Helper()
+	target, err := url.Parse(e.pds.URL)
+	require.NoError(t, err)
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "getLatestCommit") && r.FormValue("did") == e.alice.DID {
+			polls.Add(1)
+		}
+		httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
+	}))
+	t.Cleanup(front.Close)
+	o.Client = func(did string) (*atproto.Client, error) {
+		return atproto.NewClient(atproto.Config{PDS: front.URL, PLCURL: e.pds.PLCURL, DID: did, HTTP: front.Client()})
+	}
+}
+
+func TestFollowingAnotherAccountPollsOnlyThatAccount(t *testing.T) {
+	var polls atomic.Int32
+	e := startAuto(t, testpds.StartDev, func(e *autoEnv, o *events.AutoOptions) {
+		jetstream := httptest.NewServer(testjetstream.Handler(t, e.pds.URL))
+		t.Cleanup(jetstream.Close)
+		o.Jetstream = jetstream.URL
+		countPolls(t, e, o, &polls)
+	})
+	e.flood(t)
+	e.alice.Put(t, lexicons.MarketRFP, "first", map[string]any{})
+	e.next(t) // The clock stands still, so the Jetstream is connected.
+	before := polls.Load()
+	const strangers = 10
+	for i := range strangers {
+		changed := make(chan events.Event, 100)
+		cancel := e.Subscribe(e.stranger.DID, func(ev events.Event) { changed <- ev })
+		waitFor(t, "an event through the new connection", func() bool {
+			e.stranger.Put(t, lexicons.MarketRFP, "r", map[string]any{"i": i, "at": time.Now().String()})
+			return len(changed) > 0 && len((<-changed).Ops) > 0
+		})
+		cancel()
+	}
+	require.Less(t, polls.Load()-before, int32(strangers/2), "polls of alice")
+}
+
+func TestAutoPollsWhileTheFirehoseIsDown(t *testing.T) {
+	e := startAuto(t, testpds.StartDev, func(e *autoEnv, o *events.AutoOptions) { countPolls(t, e, o, new(atomic.Int32)) })
+	e.cut() // The polls take another route.
+	waitFor(t, "the disconnection", func() bool { return !e.Connected() })
+	e.alice.Put(t, lexicons.MarketRFP, "a", map[string]any{})
+	rev, err := e.alice.Rev(t.Context())
+	require.NoError(t, err)
+	for e.nextPolled(t).Rev != rev {
+		continue
+	}
+	require.False(t, e.Polling())
 }

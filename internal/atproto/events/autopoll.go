@@ -70,9 +70,7 @@ type polledRepo struct {
 	indexed      bool
 	retryIndex   time.Time
 	indexBackoff time.Duration
-	// These fields store the PDS's last report about the account. The field inactive means that the
-	// account is inactive, and missing means that the account is not on this PDS.
-	inactive, missing bool
+	accountState
 }
 
 func newPoller(ctx context.Context, a *Auto) *poller {
@@ -126,7 +124,14 @@ func (p *poller) follow(ctx context.Context, r *polledRepo) {
 	r.index = client.NewIndex(p.o.Collections)
 	if p.jetstream != nil {
 		triggers := rate.NewLimiter(rate.Every(activeInterval), triggerBurst)
+		subscribed := false
 		defer p.jetstream.Subscribe(r.did, func(e Event) {
+			// The Jetstream reconnects for each new account, which causes a Gap for all accounts.
+			// Only the new one needs a poll, because the others have their interval.
+			if e.Kind == Gap && subscribed {
+				return
+			}
+			subscribed = true
 			if e.Kind == Identity {
 				p.hub.deliver(e)
 			}
@@ -179,7 +184,11 @@ func (p *poller) interval(did string) time.Duration {
 // now been delivered.
 func (p *poller) pollOnce(ctx context.Context, client *atproto.Client, r *polledRepo) (rev string, err error) {
 	head, err := client.LatestCommit(ctx)
-	if p.reportAccount(r, err) {
+	if r.unserved() {
+		r.indexed = false // the repository may be replaced before it returns
+	}
+	r.report(p.hub, r.did, err)
+	if errors.Is(err, atproto.ErrRepoInactive) || errors.Is(err, atproto.ErrRepoNotFound) {
 		return r.rev, nil
 	}
 	if err != nil || head.Rev == r.rev {
@@ -208,27 +217,6 @@ func (p *poller) pollOnce(ctx context.Context, client *atproto.Client, r *polled
 	}
 	r.indexed, r.indexBackoff = true, 0
 	return at.Rev, nil
-}
-
-// reportAccount infers the account's state from err, which is the result of a call to the PDS. It
-// delivers an event if the state has changed. It returns true if the repository is inactive or
-// missing.
-func (p *poller) reportAccount(r *polledRepo, err error) bool {
-	inactive := errors.Is(err, atproto.ErrRepoInactive)
-	missing := errors.Is(err, atproto.ErrRepoNotFound)
-	switch {
-	case inactive && !r.inactive:
-		p.hub.deliver(Event{Kind: Account, DID: r.did, Status: "inactive"})
-	case missing && !r.missing:
-		p.hub.deliver(Event{Kind: Identity, DID: r.did}) // the account may have moved
-	case err == nil && (r.inactive || r.missing):
-		r.indexed = false // the repository may have been replaced
-		p.hub.deliver(Event{Kind: Account, DID: r.did, Active: true})
-	}
-	if err == nil || inactive || missing {
-		r.inactive, r.missing = inactive, missing
-	}
-	return inactive || missing
 }
 
 func opsOf(changes []atproto.Change) []Op {

@@ -1,11 +1,13 @@
 package events
 
 import (
+	"context"
 	"math/rand/v2"
 	"time"
 
 	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
@@ -15,6 +17,9 @@ type Stream struct {
 	URL string
 	// Collections selects the operations to deliver. If it is empty, all operations are delivered.
 	Collections []string
+	// Latest returns a repository's latest commit from its PDS. If it is set, the source also polls
+	// each subscribed repository, in case the stream omits it or is down. See atproto.LatestCommits.
+	Latest func(ctx context.Context, did string) (atproto.Commit, error)
 	// Dialer opens the connection. It defaults to pdsnet.NewDialer(false), which rejects private
 	// addresses.
 	Dialer pdsnet.Dialer

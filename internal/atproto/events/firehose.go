@@ -87,6 +87,7 @@ func (f *Firehose) position() position {
 // Run implements Source. It returns nil when ctx is done.
 func (f *Firehose) Run(ctx context.Context) error {
 	log := klog.FromContext(ctx).WithValues("firehose", f.o.URL)
+	defer f.o.startBackstop(ctx, f.hub)()
 	wait := backoff{min: f.o.MinBackoff, max: f.o.MaxBackoff}
 	for ctx.Err() == nil {
 		begin := f.o.Clock.Now()

@@ -8,8 +8,10 @@ import (
 
 // hub keeps the subscriptions of a source.
 type hub struct {
-	mu   sync.Mutex // guards subs, connected and changed
+	mu   sync.Mutex // guards the fields below
 	subs map[string][]*subscription
+	// complete contains, for each subscribed DID, the rev up to which its subscribers have missed nothing.
+	complete map[string]string
 	// While connected is true, a new subscription receives its first Gap immediately.
 	connected bool
 	// changed is signaled, without blocking, when the set of DIDs changes.
@@ -27,7 +29,7 @@ type subscription struct {
 }
 
 func newHub() *hub {
-	return &hub{subs: map[string][]*subscription{}, changed: make(chan struct{}, 1)}
+	return &hub{subs: map[string][]*subscription{}, complete: map[string]string{}, changed: make(chan struct{}, 1)}
 }
 
 // subscribe adds a handler. The returned cancel function waits until any running call of the
@@ -53,6 +55,7 @@ func (u *hub) cancel(s *subscription) {
 	left := slices.DeleteFunc(slices.Clone(u.subs[s.did]), func(x *subscription) bool { return x == s })
 	if u.subs[s.did] = left; len(left) == 0 {
 		delete(u.subs, s.did)
+		delete(u.complete, s.did)
 	}
 	u.notify()
 	u.mu.Unlock()
@@ -105,9 +108,28 @@ func (s *subscription) deliver(ev Event) {
 
 // deliver sends ev to the subscribers of its DID and the subscribers of Everybody.
 func (u *hub) deliver(ev Event) {
+	u.advance(ev)
 	for _, s := range append(u.of(ev.DID), u.of(Everybody)...) {
 		s.deliver(ev)
 	}
+}
+
+// advance updates u.complete. A Gap makes subscribers read everything, and a commit leaves nothing
+// out if it directly follows the complete rev.
+func (u *hub) advance(ev Event) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	follows := ev.Since != "" && ev.Since == u.complete[ev.DID]
+	if ev.Rev != "" && len(u.subs[ev.DID]) > 0 && (ev.Kind == Gap || follows) {
+		u.complete[ev.DID] = ev.Rev
+	}
+}
+
+// completeRev returns the rev up to which the subscribers of did have missed nothing, or "".
+func (u *hub) completeRev(did string) string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.complete[did]
 }
 
 // gapAll sends a Gap to all subscribers.

@@ -75,6 +75,7 @@ func (j *Jetstream) Connected() bool { return j.hub.isConnected() }
 // Run implements Source. It returns nil when ctx is done.
 func (j *Jetstream) Run(ctx context.Context) error {
 	log := klog.FromContext(ctx).WithValues("jetstream", j.o.URL)
+	defer j.o.startBackstop(ctx, j.hub)()
 	wait := backoff{min: j.o.MinBackoff, max: j.o.MaxBackoff}
 	for ctx.Err() == nil {
 		dids := j.hub.dids()

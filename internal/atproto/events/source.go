@@ -17,6 +17,7 @@ const (
 	//   - The PDS did not replay the last event after a reconnect, so it may have been restored.
 	//   - A commit does not follow the previous rev, or fails verification.
 	//   - A commit is too big to list its operations.
+	//   - A poll has found a commit that the stream has not delivered.
 	Gap Kind = "Gap"
 	// Account means that the account's state changed. Event.Active and Event.Status contain the new
 	// state. This kind of event never means that records were deleted.

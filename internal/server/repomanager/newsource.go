@@ -47,6 +47,12 @@ type EventOptions struct {
 func NewEventSources(o EventOptions) func(SourceKey) (events.Source, error) {
 	return func(k SourceKey) (events.Source, error) {
 		stream := events.Stream{URL: k.PDS, Collections: o.Collections, Dialer: o.Dialer, Clock: o.Clock}
+		latest, err := atproto.LatestCommits(atproto.Config{
+			PDS: k.PDS, DID: anyAccount, HTTP: o.HTTP, Budget: o.Budgets.For(k.PDS), Clock: o.Clock,
+		})
+		if err != nil {
+			return nil, err
+		}
 		switch k.Type {
 		case v1alpha1.EventSourceAuto:
 			return events.NewAuto(events.AutoOptions{
@@ -56,6 +62,7 @@ func NewEventSources(o EventOptions) func(SourceKey) (events.Source, error) {
 				},
 			})
 		case v1alpha1.EventSourceFirehose:
+			stream.Latest = latest
 			return events.NewFirehose(events.FirehoseOptions{Stream: stream})
 		case v1alpha1.EventSourceJetstream:
 			if stream.URL = k.Jetstream; stream.URL == "" {
@@ -65,14 +72,9 @@ func NewEventSources(o EventOptions) func(SourceKey) (events.Source, error) {
 				return nil, errors.New("spec.jetstreamURL is empty, and the server has no default Jetstream: set the URL, or " +
 					"set spec.eventSource to Auto, Firehose or Poll")
 			}
+			stream.Latest = latest
 			return events.NewJetstream(events.JetstreamOptions{Stream: stream})
 		case v1alpha1.EventSourcePoll:
-			latest, err := atproto.LatestCommits(atproto.Config{
-				PDS: k.PDS, DID: anyAccount, HTTP: o.HTTP, Budget: o.Budgets.For(k.PDS), Clock: o.Clock,
-			})
-			if err != nil {
-				return nil, err
-			}
 			return events.NewPoll(events.PollOptions{Latest: latest, Interval: o.PollInterval, Leading: o.Leading, Clock: o.Clock})
 		default:
 			return nil, fmt.Errorf("spec.eventSource %q is not supported", k.Type)

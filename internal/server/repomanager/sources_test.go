@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -83,7 +84,8 @@ func TestSourcesThatCantBeMade(t *testing.T) {
 }
 
 func TestEventSourcesOfAllTypes(t *testing.T) {
-	newSource := NewEventSources(EventOptions{Jetstream: "wss://jetstream.example"})
+	budgets := budget.NewRegistry(budget.Options{})
+	newSource := NewEventSources(EventOptions{Jetstream: "wss://jetstream.example", Budgets: budgets})
 	for _, k := range []SourceKey{
 		{Type: v1alpha1.EventSourceFirehose, PDS: "https://a"},
 		{Type: v1alpha1.EventSourceJetstream, PDS: "https://a"},
@@ -93,7 +95,7 @@ func TestEventSourcesOfAllTypes(t *testing.T) {
 			t.Errorf("%+v: got %v, %v; want a source", k, s, err)
 		}
 	}
-	if _, err := NewEventSources(EventOptions{})(SourceKey{Type: v1alpha1.EventSourceJetstream, PDS: "https://a"}); err == nil {
+	if _, err := NewEventSources(EventOptions{Budgets: budgets})(SourceKey{Type: v1alpha1.EventSourceJetstream, PDS: "https://a"}); err == nil {
 		t.Error("a Jetstream without an address was accepted")
 	}
 	if _, err := newSource(SourceKey{Type: "Carrier pigeon", PDS: "https://a"}); err == nil {
