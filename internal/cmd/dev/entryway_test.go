@@ -20,6 +20,14 @@ import (
 // An entryway, such as bsky.social, accepts logins but serves no repository.
 func TestEntrywayLeadsToThePDS(t *testing.T) {
 	t.Parallel()
+	for name, status := range map[string]int{"AuthMissing": http.StatusUnauthorized, "RepoNotFound": http.StatusBadRequest} {
+		t.Run(name, func(t *testing.T) { checkEntryway(t, status, name) })
+	}
+}
+
+// checkEntryway starts twice at an entryway that refuses to serve repositories with the given error.
+func checkEntryway(t *testing.T, status int, name string) {
+	t.Helper()
 	server := testpds.StartDev(t, testpds.Options{Accounts: []string{"alice"}})
 	target, err := url.Parse(server.URL)
 	require.NoError(t, err)
@@ -27,8 +35,8 @@ func TestEntrywayLeadsToThePDS(t *testing.T) {
 	entryway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, ".sync.") {
 			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusUnauthorized)
-			_, _ = io.WriteString(w, `{"error": "AuthMissing", "message": "Authentication Required"}`)
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, `{"error": "`+name+`"}`)
 			return
 		}
 		logins.Add(1)
@@ -41,6 +49,7 @@ func TestEntrywayLeadsToThePDS(t *testing.T) {
 		p, err := openPDS(t.Context(), o)
 		require.NoError(t, err)
 		require.Equal(t, server.URL, p.URL)
+		p.URL = "http://localhost:1" // The next start finds that the account has moved from there.
 		require.NoError(t, p.write(o.DataDir))
 	}
 	require.Equal(t, int32(1), logins.Load())

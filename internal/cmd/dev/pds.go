@@ -162,7 +162,7 @@ func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
 	previous := previousPDS(o.DataDir, p.URL)
 	saved, err := credentials.NewDirectory(installation.CredentialsDir(o.DataDir)).Get(ctx, workspaces.Default, installation.RepoName)
 	if err == nil && saved.Password == p.creds.Password && o.Identifier == cmp.Or(previous.Handle, previous.DID) {
-		p.continueFrom(previous)
+		p.continueFrom(ctx, previous)
 		return nil
 	}
 	client, err := atproto.Login(ctx, p.URL, p.creds, atproto.LoginOptions{AllowPrivate: true, TrustPDS: trust, PLCURL: o.PLC})
@@ -177,7 +177,7 @@ func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
 		}
 		return atproto.RequireSwap(ctx, client, o.Out)
 	case errors.Is(err, atproto.ErrUnavailable) && previous.DID != "":
-		p.continueFrom(previous)
+		p.continueFrom(ctx, previous)
 	case errors.Is(err, atproto.ErrUnauthorized):
 		return fmt.Errorf("%w; --password-file must contain the password or an app password of --identifier", err)
 	default:
@@ -186,22 +186,39 @@ func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
 	return nil
 }
 
-func (p *pds) continueFrom(previous PDSInfo) {
+// continueFrom uses the account of the previous run. An entryway may have moved that account to
+// another PDS since then. If the directory does not answer, the previous PDS stays in use.
+func (p *pds) continueFrom(ctx context.Context, previous PDSInfo) {
 	p.DID, p.URL, p.Entryway = previous.DID, previous.URL, previous.Entryway
+	if p.Entryway == "" {
+		return
+	}
+	if declared, err := p.declaredPDS(ctx); err == nil {
+		p.URL = declared
+	}
 }
 
-// leaveEntryway switches to the PDS in the account's DID document, if the client's server refuses to serve the repository.
+// leaveEntryway switches to the PDS in the account's DID document, if the client's server does not serve the repository.
 func (p *pds) leaveEntryway(ctx context.Context, client *atproto.Client) error {
-	if _, err := client.LatestCommit(ctx); !errors.Is(err, atproto.ErrUnauthorized) {
+	_, err := client.LatestCommit(ctx)
+	if !errors.Is(err, atproto.ErrUnauthorized) && !errors.Is(err, atproto.ErrRepoNotFound) {
 		return nil // The AtprotoRepo reports any other failure.
 	}
-	id, err := (&atproto.DIDResolver{PLCURL: p.plc, HTTP: pdsnet.NewHTTPClient(true)}).Resolve(ctx, p.DID)
+	declared, err := p.declaredPDS(ctx)
 	if err != nil {
 		return fmt.Errorf("--pds %s accepts the password, but does not serve the repository: specify the PDS in the account's DID document, which cannot be read: %w", p.URL, err)
 	}
-	p.Entryway = p.URL
-	p.URL, err = pdsnet.NormalizeHost(id.PDSEndpoint())
-	return err
+	p.Entryway, p.URL = p.URL, declared
+	return nil
+}
+
+// declaredPDS returns the PDS in the account's DID document.
+func (p *pds) declaredPDS(ctx context.Context) (string, error) {
+	id, err := (&atproto.DIDResolver{PLCURL: p.plc, HTTP: pdsnet.NewHTTPClient(true)}).Resolve(ctx, p.DID)
+	if err != nil {
+		return "", err
+	}
+	return pdsnet.NormalizeHost(id.PDSEndpoint())
 }
 
 // previousPDS returns the account that the dev server used at this PDS during its previous run. It
