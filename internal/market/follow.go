@@ -9,12 +9,13 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
+	"socialweb.computer/infra-apiserver/internal/util/awake"
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// migrationCheckInterval is how often Follow resolves an account's DID again. An account can move
-// to another PDS without sending an event.
-const migrationCheckInterval = time.Hour
+// An account can move to another PDS without sending an event. Follow therefore resolves its DID
+// again after resolveAfter, or after resolveInOutage while its event source is disconnected.
+const resolveInOutage = time.Minute
 
 // An outage is reported if a source is disconnected during outageChecks consecutive checks.
 const connectionCheckInterval, outageChecks = 10 * time.Second, 3
@@ -88,11 +89,9 @@ func (n *Network) followAt(ctx context.Context, host, did string, expected <-cha
 		}
 	})
 	defer cancel()
-	check := n.Clock.NewTicker(migrationCheckInterval)
-	defer check.Stop()
 	health := n.Clock.NewTicker(connectionCheckInterval)
 	defer health.Stop()
-	for failedChecks := 0; ; {
+	for failedChecks, resolved := 0, n.Clock.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -105,14 +104,17 @@ func (n *Network) followAt(ctx context.Context, host, did string, expected <-cha
 				n.recordEvent(did)
 				notify(atproto.Key{})
 			}
-			continue
+			age := awake.Elapsed(resolved, n.Clock.Now())
+			if age < resolveAfter && (failedChecks == 0 || age < resolveInOutage) {
+				continue
+			}
 		case <-expected:
 			source.Expect(did)
 			continue
 		case <-changed:
-		case <-check.C():
 		}
-		if c, err := n.client(ctx, did, true); err == nil && c.Host() != host {
+		resolved = n.Clock.Now()
+		if c, err := n.locate(ctx, did); err == nil && c.Host() != host {
 			return
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"k8s.io/klog/v2"
 
@@ -39,8 +41,46 @@ func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, k
 		}
 	})
 	defer cancel()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { n.watchJetstream(ctx, source, func() { notify("", atproto.Key{}) }) })
 	if err := source.Run(ctx); err != nil && ctx.Err() == nil {
 		klog.FromContext(ctx).Error(err, "Market event stream stopped", "jetstream", n.Jetstream)
+	}
+}
+
+// jetstreamGrace is how long the Jetstream must be disconnected before JetstreamDown reports it.
+const jetstreamGrace = 2 * time.Minute
+
+// JetstreamDown reports whether FollowEverybody has been unable to connect for some time.
+// FollowEverybody sends an empty DID and key whenever the result may have changed.
+func (n *Network) JetstreamDown() bool { return n.jetstreamOutages.Load() > 0 }
+
+// watchJetstream counts a source in n.jetstreamOutages while it is down, until ctx is canceled.
+func (n *Network) watchJetstream(ctx context.Context, source events.Source, changed func()) {
+	health := n.Clock.NewTicker(connectionCheckInterval)
+	defer health.Stop()
+	var counted int32
+	defer func() { n.jetstreamOutages.Add(-counted) }()
+	for downFor := time.Duration(0); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-health.C():
+		}
+		downFor += connectionCheckInterval
+		if source.Connected() {
+			downFor = 0
+		}
+		var down int32
+		if downFor >= jetstreamGrace {
+			down = 1
+		}
+		if down != counted {
+			n.jetstreamOutages.Add(down - counted)
+			counted = down
+			changed()
+		}
 	}
 }
 

@@ -6,10 +6,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/gorilla/websocket"
 	"github.com/stretchr/testify/require"
+	testingclock "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
@@ -71,4 +75,35 @@ func TestNewAccountConcernsOnlyItself(t *testing.T) {
 		}
 	}, lexicons.MarketBid)
 	require.Equal(t, []string{"", testjetstream.Stranger}, gaps)
+}
+
+func TestJetstreamDownFollowsTheConnection(t *testing.T) {
+	var down atomic.Bool
+	down.Store(true)
+	working := testjetstream.Handler(t)
+	jetstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if down.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		working.ServeHTTP(w, r)
+	}))
+	t.Cleanup(jetstream.Close)
+	clock := testingclock.NewFakeClock(time.Now())
+	n := market.NewNetwork(market.NetworkConfig{Jetstream: jetstream.URL, Dialer: pdsnet.NewDialer(true), Clock: clock})
+	var announced atomic.Bool
+	var following sync.WaitGroup
+	t.Cleanup(following.Wait)
+	following.Go(func() {
+		n.FollowEverybody(t.Context(), func(string, atproto.Key) { announced.Store(n.JetstreamDown()) }, lexicons.MarketRFP)
+	})
+	begun := clock.Now()
+	for _, want := range []bool{true, false} {
+		down.Store(want)
+		require.Eventually(t, func() bool {
+			clock.Step(10 * time.Second)
+			return announced.Load() == want
+		}, time.Minute, time.Millisecond)
+		require.GreaterOrEqual(t, clock.Since(begun), 2*time.Minute, "a short outage is not reported")
+	}
 }

@@ -3,9 +3,9 @@ package market
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,12 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/util/awake"
 )
 
 const (
-	// resolveAfter is how long an account's PDS address is cached. Use ReadFresh before an irreversible step.
-	resolveAfter = 5 * time.Minute
 	// If a call finds that an account's PDS is unavailable, further calls for that account fail
 	// immediately. This backoff lasts between minBackoff and maxBackoff. Without it, an
 	// unresponsive PDS would delay other requests.
@@ -56,6 +53,8 @@ type Network struct {
 	budgets *budget.Registry
 	refused *lru.Cache // set of DIDs; see AddressRefused
 	proofs  proofCache
+	// jetstreamOutages counts the calls of FollowEverybody whose Jetstream is down.
+	jetstreamOutages atomic.Int32
 
 	mu       sync.Mutex // guards the fields below
 	accounts map[string]*accountLocation
@@ -66,6 +65,8 @@ type Network struct {
 type accountLocation struct {
 	client *atproto.Client
 	at     time.Time
+	// directoryPausedUntil is when ordinary reads try the directory again after it has failed.
+	directoryPausedUntil time.Time
 	// lastErr is the error of an unavailable PDS. Calls return it until the backoff expires.
 	lastErr error
 	until   time.Time
@@ -97,7 +98,7 @@ func (n *Network) Read(ctx context.Context, did string, key atproto.Key) (*atpro
 }
 
 // ReadFresh is like Read, but always calls the PDS, and first resolves the DID again. After an account
-// moves, its old PDS may still serve a stale copy.
+// moves, its old PDS may still serve a stale copy. ReadFresh therefore fails while the directory is down.
 func (n *Network) ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
 	return n.read(ctx, did, key, true)
 }
@@ -165,7 +166,7 @@ func (n *Network) recordResult(ctx context.Context, did string, begun time.Time,
 	switch {
 	case p == nil:
 	case errors.Is(err, atproto.ErrRepoNotFound), errors.Is(err, atproto.ErrRepoInactive):
-		delete(n.accounts, did) // the account may have moved
+		p.at = time.Time{} // the account may have moved
 	case err == nil:
 		p.lastErr, p.wait = nil, 0
 	case begun.Before(p.lastEvent): // the PDS has recovered since the call began
@@ -194,36 +195,6 @@ func (n *Network) known(did string) accountLocation {
 		return *p
 	}
 	return accountLocation{}
-}
-
-// client returns a client for the PDS in an account's DID document.
-func (n *Network) client(ctx context.Context, did string, fresh bool) (*atproto.Client, error) {
-	now, was := n.Clock.Now(), n.known(did)
-	if was.lastErr != nil && !awake.Reached(was.until, now) {
-		return nil, was.lastErr
-	}
-	if was.client != nil && was.lastErr == nil && !fresh && awake.Elapsed(was.at, now) < resolveAfter {
-		return was.client, nil
-	}
-	id, err := n.Identities.Resolve(ctx, did)
-	if err != nil {
-		n.noteRefusal(ctx, did, err)
-		return nil, fmt.Errorf("account %s: %w", did, err)
-	}
-	host, err := pdsnet.NormalizeHost(id.PDSEndpoint())
-	if err != nil {
-		return nil, fmt.Errorf("account %s: its DID document names no PDS: %w", did, atproto.ErrRepoNotFound)
-	}
-	found := &accountLocation{at: now}
-	if was.client != nil && was.client.Host() == host {
-		found.client, found.wait, found.lastEvent = was.client, was.wait, was.lastEvent
-	} else if found.client, err = n.newClient(host, did); err != nil {
-		return nil, fmt.Errorf("account %s: %w", did, err)
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.accounts[did] = found
-	return found.client, nil
 }
 
 func (n *Network) newClient(host, did string) (*atproto.Client, error) {

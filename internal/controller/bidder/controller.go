@@ -92,7 +92,8 @@ func New(c Config) (*Controller, error) {
 	ctrl.vouches = market.NewVouches(c.Network, ctrl.Refresh)
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
-		NamedOnly: c.Network.Jetstream == "", Warning: c.Warning, Vouches: ctrl.vouches.Of, Unreachable: c.Unreachable,
+		NamedOnly: c.Network.Jetstream == "", JetstreamDown: c.Network.JetstreamDown,
+		Warning: c.Warning, Vouches: ctrl.vouches.Of, Unreachable: c.Unreachable,
 		Poller: &market.Poller[Key]{}, Parallel: parallel, AwakeSince: ctrl.runner.Awake.Since, AccountInterval: accountInterval,
 	})
 	return ctrl, nil
@@ -269,17 +270,14 @@ func (c *Controller) follow(offer Key, dids []string) {
 	}
 }
 
-// followEverybody enqueues the requests of all accounts for an offer.
+// followEverybody enqueues the requests of all accounts for an offer. It ignores missed events,
+// because the offer also follows each of its tenants.
 func (c *Controller) followEverybody(ctx context.Context, offer Key) {
 	c.network.FollowEverybody(ctx, func(did string, changed atproto.Key) {
 		if changed.RKey != "" {
 			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: did, RKey: changed.RKey})
-			return
-		}
-		for _, d := range c.api.Guests(offer) { // a release may have been missed
-			if did == "" || did == d.Spec.Tenant {
-				c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: d.Spec.Tenant})
-			}
+		} else if did == "" { // The Jetstream has failed or returned.
+			c.runner.Queue.Add(offer)
 		}
 	}, lexicons.MarketRFP, lexicons.MarketAward)
 }

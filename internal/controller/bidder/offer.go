@@ -39,6 +39,7 @@ const (
 	reasonAlreadyOffered = "AlreadyOffered"
 	reasonEnding         = "Ending"
 	reasonUnheard        = "Unheard"
+	reasonJetstreamDown  = "JetstreamUnavailable"
 	reasonNoProvider     = "NoProvider"
 )
 
@@ -74,6 +75,7 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 		r.deactivate(k)
 		r.declined.forget(k)
 		r.problems.forget(k)
+		r.tenantOutages.forget(k)
 		r.backoff.reset(k)
 		r.log.forget(k)
 		for _, other := range r.API.Offers(k.Workspace) {
@@ -170,10 +172,8 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 // that may rent, and the accounts that still have guests to release.
 func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
 	dids := slices.DeleteFunc(r.requesters(o), func(did string) bool { return did == market.Vouched })
-	if r.NamedOnly || !slices.Contains(dids, Anyone) {
-		for _, d := range r.API.Guests(k) {
-			dids = append(dids, d.Spec.Tenant)
-		}
+	for _, d := range r.API.Guests(k) {
+		dids = append(dids, d.Spec.Tenant)
 	}
 	slices.Sort(dids)
 	return slices.Compact(dids)
@@ -311,6 +311,7 @@ func (r *offerReconciler) updateStatus(ctx context.Context, k Key, o *v1alpha1.C
 	next := o.DeepCopy()
 	change(&next.Status)
 	r.setProblems(k, o, &next.Status)
+	r.setTenantsReachable(k, o, &next.Status)
 	r.setIsolated(k, o, &next.Status)
 	if c, was := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionReady), readyCondition(o); c != nil && c.Status == was.Status {
 		c.LastTransitionTime = was.LastTransitionTime // setProblems may have reverted a transition

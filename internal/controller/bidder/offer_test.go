@@ -230,3 +230,13 @@ func TestOfferReportsAMissingProvider(t *testing.T) {
 		t.Errorf("enqueued %v, want the declined request twice", enqueued)
 	}
 }
+
+// A Jetstream can omit an account, whose released guest would then keep running.
+func TestOpenOfferFollowsItsTenants(t *testing.T) {
+	o, guest := anOffer(), &v1alpha1.ManagedDeployment{}
+	o.Spec.Requesters, guest.Spec.Tenant = []string{Anyone}, us
+	p := &provider{guests: map[string][]*v1alpha1.ManagedDeployment{o.Name: {guest}}}
+	if got := (&Environment{API: p}).followed(Key{Offer: o.Name}, o); !slices.Equal(got, []string{Anyone, us}) {
+		t.Errorf("followed %v, want everybody and the tenant", got)
+	}
+}

@@ -49,6 +49,7 @@ type installation struct {
 	account, requester flakyAccount
 	guest              *v1alpha1.ManagedDeployment
 	following          []string
+	listErr            error
 }
 
 var guestKey = Key{Offer: "offer", Requester: alice, RKey: "x-1"}
@@ -90,6 +91,9 @@ func (in *installation) ReadFresh(ctx context.Context, did string, key atproto.K
 }
 
 func (in *installation) List(ctx context.Context, _, collection string) (map[string]*atproto.Record, error) {
+	if in.listErr != nil {
+		return nil, in.listErr
+	}
 	return in.requester.List(ctx, collection)
 }
 

@@ -109,7 +109,7 @@ func (r *offerReconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alph
 	switch private := found[reasonPrivatePDS]; {
 	case found[reasonRateLimited] != nil:
 		setReady(s, o, false, reasonRateLimited, messageRateLimited)
-	case private != nil && slices.Contains(r.followed(k, o), private.Requester) && meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady):
+	case private != nil && slices.Contains(r.requesters(o), private.Requester) && meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady):
 		setReady(s, o, false, reasonPrivatePDS, fmt.Sprintf(
 			"cannot read requester %.256q because its PDS or DID document has a private address: "+
 				"start the controller with --allow-private-pds, or remove the requester from spec.requesters (standalone: allowPrivateAddresses, offer.requesters)", private.Requester))

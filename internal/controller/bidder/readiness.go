@@ -74,6 +74,9 @@ func (r *offerReconciler) setPublished(s *v1alpha1.ComputeOfferStatus, o *v1alph
 	case r.NamedOnly && slices.Contains(o.Spec.Requesters, Anyone):
 		setReady(s, o, false, reasonUnheard, "the offer is published and spec.requesters contains *, but only requests from listed accounts are received: "+
 			"start the controller with --market-events (standalone: marketEvents)")
+	case r.JetstreamDown != nil && r.JetstreamDown() && slices.Contains(o.Spec.Requesters, Anyone):
+		setReady(s, o, false, reasonJetstreamDown, "the Jetstream does not answer, so only requests from listed accounts and current tenants are received: "+
+			"check this host's network, or name another Jetstream in --market-events (standalone: marketEvents)")
 	default:
 		setReady(s, o, true, reasonPublished, "")
 	}

@@ -104,6 +104,8 @@ type Environment struct {
 	Follow func(offer Key, dids []string)
 	// NamedOnly is true if events arrive only from the requesters that an offer lists by DID.
 	NamedOnly bool
+	// JetstreamDown reports whether the events of all other accounts are interrupted. It may be nil.
+	JetstreamDown func() bool
 	// Warning has the same meaning as Config.Warning.
 	Warning func(provider string) Warning
 	// Vouches returns the accounts for which the given account has vouched. It is required if an
@@ -124,6 +126,8 @@ type Environment struct {
 	declined  declinedRequests
 	deletions deletions
 	problems  problems
+	// tenantOutages contains the reasons for the condition TenantsReachable.
+	tenantOutages problems
 }
 
 // own returns a caching client for the account's market records.
@@ -163,6 +167,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 		return r.offerReconciler.Reconcile(ctx, k, o)
 	case o == nil || o.Status.DID == "" || !k.wellFormed():
 		r.report(k, "")
+		r.reportTenant(k, "")
 		r.forgetDeletion(k)
 		return time.Time{}, nil // the offer is unpublished or deleted, or the key is invalid
 	case k.RKey == "":

@@ -84,6 +84,11 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 			continue
 		}
 		r.report(k, n.Problem)
+		outage := ""
+		if s.Remote != nil && s.Receipt != nil { // Only a receipt makes the account a tenant.
+			outage = tenantOutageReason(s.Remote.Err, r.backoff.duration(k, s.Now))
+		}
+		r.reportTenant(k, outage)
 		switch {
 		case n.Retry:
 			return r.backoff.next(k, s.Now), nil

@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	socialwebv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // resyncReconciler lists a requester's records after a gap in its event stream.
@@ -34,14 +35,26 @@ func (r *resyncReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.Com
 		problem = reasonRequestersUnreachable
 	}
 	r.report(k, problem)
+	outage := r.outageToReport(k, o, tenantOutageReason(err, r.backoff.duration(k, now)))
+	r.reportTenant(k, outage)
 	switch {
 	case err == nil:
 		r.backoff.reset(k)
 		return time.Time{}
-	case readyCondition(o).Reason == reasonRequestersUnreachable:
+	case outage != "" || readyCondition(o).Reason == reasonRequestersUnreachable:
 		return r.backoff.between(k, now, retryFirst, accountInterval)
 	}
 	return r.backoff.next(k, now)
+}
+
+// outageToReport returns the reason for an account's outage if it concerns the host, and otherwise "".
+// An account that may rent and has no guest can be offline without harm.
+func (r *resyncReconciler) outageToReport(k Key, o *v1alpha1.ComputeOffer, reason string) string {
+	hasGuest := slices.ContainsFunc(r.API.Guests(k.offerKey()), func(d *v1alpha1.ManagedDeployment) bool { return d.Spec.Tenant == k.Requester })
+	if hasGuest || reason == socialwebv1alpha1.ReasonDirectoryUnavailable && slices.Contains(r.requesters(o), k.Requester) {
+		return reason
+	}
+	return ""
 }
 
 // enqueueMissed enqueues the requests whose changes the bidder may have missed:

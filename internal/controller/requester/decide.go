@@ -189,7 +189,10 @@ func (d *decider) closed() {
 // end moves the contract to a terminal phase.
 func (d *decider) end(phase v1alpha1.ComputeContractPhase, why string) {
 	d.status.Phase, d.status.EndsAt = phase, nil
-	for _, kind := range []string{v1alpha1.ConditionEnding, v1alpha1.ConditionGuestReachable, v1alpha1.ConditionGuestBooted, v1alpha1.ConditionRecordsWritable, v1alpha1.ConditionPeersCurrent} {
+	for _, kind := range []string{
+		v1alpha1.ConditionEnding, v1alpha1.ConditionGuestReachable, v1alpha1.ConditionGuestBooted, v1alpha1.ConditionRecordsWritable,
+		v1alpha1.ConditionPeersCurrent, v1alpha1.ConditionReceiptReadable,
+	} {
 		meta.RemoveStatusCondition(&d.status.Conditions, kind)
 	}
 	if phase == v1alpha1.ComputeReleased {

@@ -79,6 +79,7 @@ func (d *decider) reportHealth() {
 			"the guest does not answer SSH at "+d.status.Endpoint+"; check the guest, its host and the requester's network")
 	}
 	d.reportBoot()
+	d.reportHostOutage()
 	var reason, why string
 	switch {
 	case d.ReadOnly:

@@ -114,6 +114,7 @@ func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.Comp
 	rec, err := read(ctx, did, key)
 	if err != nil {
 		s.ReceiptRead = false // the state of the receipt is unknown
+		s.HostOutage = market.OutageReason(err)
 		return ctx.Err()
 	}
 	if rec != nil {

@@ -74,6 +74,15 @@ var hostRules = []Rule{{
 	Copied: []string{v1alpha1.ReasonRepoUnavailable, v1alpha1.ReasonRepoRateLimited, v1alpha1.ReasonRepoNotWritable},
 	Group:  Contract, Problem: Problem{Severity: Warning, Names: "RateLimited, RepoNotWritable, RepoUnavailable", Remedy: "Check the account's login, PDS and rate limit"},
 }, {
+	When: When{Condition: v1alpha1.ConditionReceiptReadable, Reason: v1alpha1.ReasonDirectoryUnavailable}, Owner: requester,
+	Group: Contract, Problem: Problem{After: Patience, Severity: Warning, Remedy: "Check your network, or wait for the directory"},
+}, {
+	When: When{Condition: v1alpha1.ConditionReceiptReadable, Reason: v1alpha1.ReasonPeerPDSUnavailable}, Owner: requester,
+	Group: Contract, Problem: Problem{After: Patience, Severity: Warning, Remedy: "Check your network, or tell the host that its PDS is down"},
+}, {
+	When: When{Condition: v1alpha1.ConditionReceiptReadable, Reason: v1alpha1.ReasonPeerInactive}, Owner: requester,
+	Group: Contract, Problem: Problem{After: Patience, Severity: Warning, Remedy: "Ask the host to activate its account, and back up the guest"},
+}, {
 	When: When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Reason: v1alpha1.ReasonPowerUnsupported}, Owner: requester,
 	Unready: wrongPower, DeploymentOnly: true, Health: stalled,
 	Group: Contract, Problem: Problem{Severity: Warning, Remedy: "Ask the host to upgrade"},

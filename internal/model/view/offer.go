@@ -23,6 +23,8 @@ func FailingConditions(o *v1alpha1.ComputeOffer) (found []metav1.Condition) {
 		switch c.Type {
 		case v1alpha1.ConditionReady, v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady, v1alpha1.ConditionIsolated, shortage.ConditionDiskAvailable, shortage.ConditionMemoryAvailable:
 			failing = c.Status != metav1.ConditionTrue
+		case v1alpha1.ConditionTenantsReachable:
+			failing = c.Status == metav1.ConditionFalse
 		case v1alpha1.ConditionRecoveryNeeded:
 			failing = c.Status == metav1.ConditionTrue
 		case v1alpha1.ConditionWarmPoolReady: // The other reasons are normal states of a pool.

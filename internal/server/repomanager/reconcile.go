@@ -199,7 +199,7 @@ func reasonOf(err error) string {
 	case errors.Is(err, pdsnet.ErrAddressRefused):
 		return "AddressRefused"
 	case errors.Is(err, atproto.ErrDirectoryUnavailable):
-		return "DirectoryUnavailable"
+		return v1alpha1.ReasonDirectoryUnavailable
 	default:
 		return "Unavailable"
 	}

@@ -163,7 +163,7 @@ type ComputeOfferStatus struct {
 	// keptDisks describes the disks of ended guests. The hosting controller writes it. It is absent if the
 	// provider cannot keep disks.
 	KeptDisks *KeptDisksStatus
-	// conditions of the offer: Ready, ProviderReady, ImagesReady, RecoveryNeeded, Isolated and WarmPoolReady.
+	// conditions of the offer: Ready, ProviderReady, ImagesReady, TenantsReachable, RecoveryNeeded, Isolated and WarmPoolReady.
 	Conditions []metav1.Condition
 	// reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The
 	// name is empty if the provider's disks are on no particular host.

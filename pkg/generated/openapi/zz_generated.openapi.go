@@ -3172,7 +3172,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "conditions of the offer: Ready, ProviderReady, ImagesReady, RecoveryNeeded, Isolated and WarmPoolReady.",
+							Description: "conditions of the offer: Ready, ProviderReady, ImagesReady, TenantsReachable, RecoveryNeeded, Isolated and WarmPoolReady.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{

@@ -56,6 +56,10 @@ const AnnotationLostGuests = "hosting.socialweb.computer/lost-guests"
 // LabelOffer names the ComputeOffer that a ManagedDeployment belongs to.
 const LabelOffer = "hosting.socialweb.computer/offer"
 
+// ConditionTenantsReachable is False on a ComputeOffer while the bidder has been unable to read an
+// account for two minutes. Otherwise the offer does not have the condition.
+const ConditionTenantsReachable = "TenantsReachable"
+
 // ConditionRecoveryNeeded is True on a ComputeOffer while the account's receipts disagree with the
 // store. The bidder keeps the guests. The condition's message explains the remedy.
 const ConditionRecoveryNeeded = "RecoveryNeeded"

@@ -215,7 +215,7 @@ type ComputeOfferStatus struct {
 	// provider cannot keep disks.
 	// +optional
 	KeptDisks *KeptDisksStatus `json:"keptDisks,omitempty"`
-	// conditions of the offer: Ready, ProviderReady, ImagesReady, RecoveryNeeded, Isolated and WarmPoolReady.
+	// conditions of the offer: Ready, ProviderReady, ImagesReady, TenantsReachable, RecoveryNeeded, Isolated and WarmPoolReady.
 	// +optional
 	// +patchMergeKey=type
 	// +patchStrategy=merge

@@ -59,3 +59,19 @@ const (
 	// ReasonRepoUnavailable is the reason for RecordsWritable=False for any other failure.
 	ReasonRepoUnavailable = "RepoUnavailable"
 )
+
+// ConditionReceiptReadable is False while the requester cannot read the account of the guest's host.
+// It is absent until the first failure.
+const ConditionReceiptReadable = "ReceiptReadable"
+
+// These are the reasons of ReceiptReadable. A ComputeOffer's TenantsReachable=False has the same ones.
+const (
+	// ReasonReceiptRead is the reason for ReceiptReadable=True.
+	ReasonReceiptRead = "ReceiptRead"
+	// ReasonDirectoryUnavailable means that the server of an account's DID document does not answer.
+	ReasonDirectoryUnavailable = "DirectoryUnavailable"
+	// ReasonPeerPDSUnavailable means that the other account's PDS does not answer, or limits requests.
+	ReasonPeerPDSUnavailable = "PeerPDSUnavailable"
+	// ReasonPeerInactive means that the other account is deactivated, suspended, taken down or deleted.
+	ReasonPeerInactive = "PeerInactive"
+)

@@ -25,7 +25,7 @@ type ComputeOfferStatusApplyConfiguration struct {
 	// keptDisks describes the disks of ended guests. The hosting controller writes it. It is absent if the
 	// provider cannot keep disks.
 	KeptDisks *KeptDisksStatusApplyConfiguration `json:"keptDisks,omitempty"`
-	// conditions of the offer: Ready, ProviderReady, ImagesReady, RecoveryNeeded, Isolated and WarmPoolReady.
+	// conditions of the offer: Ready, ProviderReady, ImagesReady, TenantsReachable, RecoveryNeeded, Isolated and WarmPoolReady.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 	// reportedBy maps the conditions ProviderReady and ImagesReady to the host that has set them. The
 	// name is empty if the provider's disks are on no particular host.
