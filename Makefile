@@ -206,8 +206,8 @@ UNIT_PKGS := ./internal/guest/... ./internal/provider/... ./internal/gateway/...
 REST_PKGS := ./test/components ./internal/cmd/kubectlinfra ./test/api ./test/kcp ./internal/storage/repostore ./internal/cmd/dev \
 	./test/kubectl ./internal/provider/supervisor ./internal/guest/peer ./internal/cmd/standalone ./test/simulation \
 	./cmd/infra-apiserver ./internal/console ./test/canary
-# `make test-integration` runs the tests of known bugs, of rate limits and of the PDS client, and repeats REPEATED_PKGS on the reference PDS.
-INTEGRATION_PKGS := ./test/cases ./test/ratelimit ./internal/atproto/contracttest ./internal/testutil/testpds
+# `make test-integration` runs the tests of known bugs, of entryways and moves, of rate limits and of the PDS client, and repeats REPEATED_PKGS on the reference PDS.
+INTEGRATION_PKGS := ./test/cases ./test/network ./test/ratelimit ./internal/atproto/contracttest ./internal/testutil/testpds
 REPEATED_PKGS := ./test/api ./test/kcp ./test/kubectl ./internal/atproto
 
 # `make test` also runs these tests of REST_PKGS, so that it covers the product from kubectl to a shell.

@@ -18,6 +18,14 @@ import (
 // TestReferencePDS runs the suite against the reference PDS, which defines the expected behavior.
 func TestReferencePDS(t *testing.T) { Run(t, testpds.StartReference) }
 
+// TestPDSBehindAnEntryway runs the suite against the reference PDS as Bluesky deploys it.
+func TestPDSBehindAnEntryway(t *testing.T) {
+	Run(t, func(t testing.TB, o testpds.Options) *testpds.Server {
+		o.Entryway = true
+		return testpds.StartReference(t, o)
+	})
+}
+
 // TestEmbeddedPDS runs the suite against package devpds.
 func TestEmbeddedPDS(t *testing.T) { Run(t, testpds.StartDev) }
 

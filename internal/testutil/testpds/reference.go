@@ -156,6 +156,9 @@ func (o Options) args() []string {
 	if o.RateLimits {
 		args = append(args, "--rate-limits")
 	}
+	if o.Entryway {
+		args = append(args, "--entryway")
+	}
 	if o.MaxBuffer != 0 {
 		args = append(args, "--max-buffer", strconv.Itoa(o.MaxBuffer))
 	}
@@ -215,6 +218,7 @@ func parseReady(line []byte, o Options) (*Server, error) {
 	var ready struct {
 		PDSURL        string `json:"pdsUrl"`
 		PLCURL        string `json:"plcUrl"`
+		EntrywayURL   string `json:"entrywayUrl"`
 		AdminPassword string `json:"adminPassword"`
 		Accounts      []struct {
 			Handle, DID, Password string
@@ -232,7 +236,7 @@ func parseReady(line []byte, o Options) (*Server, error) {
 		return nil, fmt.Errorf("ready line: %w", err)
 	}
 	s := &Server{
-		URL: ready.PDSURL, PLCURL: ready.PLCURL, AdminPassword: ready.AdminPassword,
+		URL: ready.PDSURL, PLCURL: ready.PLCURL, EntrywayURL: ready.EntrywayURL, AdminPassword: ready.AdminPassword,
 		DataDir: o.DataDir, Port: port,
 	}
 	for _, name := range o.accounts() {

@@ -32,6 +32,9 @@ type Options struct {
 	// PublicURL is the PDS's URL in the DID documents of its accounts. It defaults to the listening
 	// address, and applies only to the reference PDS.
 	PublicURL string
+	// Entryway puts the reference PDS behind an entryway, which logs users in, as bsky.social does.
+	// Such a PDS cannot be restarted.
+	Entryway bool
 }
 
 // Server is a running PDS on loopback.
@@ -41,6 +44,8 @@ type Server struct {
 	// PLCURL is the did:plc directory that lists the accounts. The embedded PDS serves its own
 	// directory.
 	PLCURL string
+	// EntrywayURL is the base URL of the entryway, or empty if there is none.
+	EntrywayURL string
 	// AdminPassword is the HTTP Basic password of the user "admin", for com.atproto.admin.*.
 	AdminPassword string
 	// Accounts lists the accounts in the order of Options.Accounts.
