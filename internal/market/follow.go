@@ -14,7 +14,7 @@ import (
 )
 
 // An account can move to another PDS without sending an event. Follow therefore resolves its DID
-// again after resolveAfter, or after resolveInOutage while its event source is disconnected.
+// again after resolveAfter, or after resolveInOutage while its event source or the directory fails.
 const resolveInOutage = time.Minute
 
 // An outage is reported if a source is disconnected during outageChecks consecutive checks.
@@ -91,6 +91,7 @@ func (n *Network) followAt(ctx context.Context, host, did string, expected <-cha
 	defer cancel()
 	health := n.Clock.NewTicker(connectionCheckInterval)
 	defer health.Stop()
+	directoryDown := false
 	for failedChecks, resolved := 0, n.Clock.Now(); ; {
 		select {
 		case <-ctx.Done():
@@ -105,7 +106,8 @@ func (n *Network) followAt(ctx context.Context, host, did string, expected <-cha
 				notify(atproto.Key{})
 			}
 			age := awake.Elapsed(resolved, n.Clock.Now())
-			if age < resolveAfter && (failedChecks == 0 || age < resolveInOutage) {
+			failing := failedChecks > 0 || directoryDown || !n.known(did).unansweredSince.IsZero()
+			if age < resolveAfter && (!failing || age < resolveInOutage) {
 				continue
 			}
 		case <-expected:
@@ -116,6 +118,10 @@ func (n *Network) followAt(ctx context.Context, host, did string, expected <-cha
 		resolved = n.Clock.Now()
 		if c, err := n.locate(ctx, did); err == nil && c.Host() != host {
 			return
+		}
+		if down := n.DirectoryDown(did); down != directoryDown {
+			directoryDown = down
+			notify(atproto.Key{})
 		}
 	}
 }

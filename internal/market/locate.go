@@ -17,6 +17,8 @@ const (
 	// An ordinary read that can use an account's last document waits at most directoryTimeout for a
 	// newer one. After a failure, such reads leave the directory alone for directoryPause.
 	directoryTimeout, directoryPause = time.Second, time.Minute
+	// directoryGrace is how long lookups must fail before DirectoryDown reports it.
+	directoryGrace = 2 * time.Minute
 )
 
 // client returns a client for the PDS in an account's DID document. Unless fresh is true, it uses
@@ -47,6 +49,14 @@ func (n *Network) client(ctx context.Context, did string, fresh bool) (*atproto.
 	return was.client, nil
 }
 
+// DirectoryDown reports whether an account's DID document has been unavailable for some time. Reads
+// may still succeed, but a move of the account would go unnoticed. Follow sends an empty key when
+// the result changes.
+func (n *Network) DirectoryDown(did string) bool {
+	since := n.known(did).unansweredSince
+	return !since.IsZero() && awake.Elapsed(since, n.Clock.Now()) >= directoryGrace
+}
+
 // isUnanswered reports whether a failed lookup has revealed nothing about the account.
 func isUnanswered(err error) bool {
 	return errors.Is(err, atproto.ErrUnavailable) && !errors.Is(err, pdsnet.ErrAddressRefused)
@@ -57,17 +67,19 @@ func isUnanswered(err error) bool {
 func (n *Network) locate(ctx context.Context, did string) (*atproto.Client, error) {
 	begun := n.Clock.Now()
 	c, err := n.resolve(ctx, did)
-	if isUnanswered(err) {
-		return nil, err
-	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch p := n.accounts[did]; {
+	case isUnanswered(err):
+		if p != nil && p.unansweredSince.IsZero() && !errors.Is(ctx.Err(), context.Canceled) {
+			p.unansweredSince = begun
+		}
+		return nil, err
 	case err != nil:
 		delete(n.accounts, did)
 		return nil, err
 	case p != nil && p.client.Host() == c.Host():
-		p.at, p.directoryPausedUntil = begun, time.Time{}
+		p.at, p.unansweredSince, p.directoryPausedUntil = begun, time.Time{}, time.Time{}
 		if awake.Reached(p.until, begun) {
 			p.lastErr = nil
 		}

@@ -95,6 +95,28 @@ func TestFreshReadNeedsTheDirectory(t *testing.T) {
 	require.NoError(t, w.readAfter(t, time.Hour))
 }
 
+func TestDirectoryOutageIsReportedAlthoughReadsWork(t *testing.T) {
+	w := newDirectoryWorld(t)
+	var announced, connected atomic.Bool
+	var following sync.WaitGroup
+	t.Cleanup(w.Wait)
+	t.Cleanup(following.Wait)
+	following.Go(func() {
+		w.Follow(t.Context(), w.alice.DID, func(atproto.Key) {
+			connected.Store(true)
+			announced.Store(w.DirectoryDown(w.alice.DID))
+		})
+	})
+	require.Eventually(t, connected.Load, time.Minute, time.Millisecond)
+	for _, status := range []int32{http.StatusServiceUnavailable, 0} {
+		w.status.Store(status)
+		require.Eventually(t, func() bool {
+			w.clock.Step(10 * time.Second)
+			return announced.Load() == (status != 0)
+		}, time.Minute, time.Millisecond)
+	}
+}
+
 func TestTombstoneEndsTheUseOfTheLastDocument(t *testing.T) {
 	w := newDirectoryWorld(t)
 	require.NoError(t, w.readAfter(t, 0))

@@ -65,6 +65,8 @@ type Network struct {
 type accountLocation struct {
 	client *atproto.Client
 	at     time.Time
+	// unansweredSince is when lookups of the DID document began to fail, or zero.
+	unansweredSince time.Time
 	// directoryPausedUntil is when ordinary reads try the directory again after it has failed.
 	directoryPausedUntil time.Time
 	// lastErr is the error of an unavailable PDS. Calls return it until the backoff expires.

@@ -2,14 +2,12 @@ package events
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
@@ -26,7 +24,7 @@ const (
 
 // backstop polls the repositories behind a stream, so that a stream only makes things faster. A
 // stream can be refused, or can stay connected and omit an account. The backstop polls every
-// backstopInterval, and every idleInterval while the stream is disconnected. It delivers a Gap
+// backstopInterval, and every idleInterval while the stream or the poll fails. It delivers a Gap
 // if the repository has commits that the subscribers may have missed.
 type backstop struct {
 	Stream
@@ -68,11 +66,6 @@ func (s Stream) startBackstop(ctx context.Context, u *hub) (stop func()) {
 func (b *backstop) tick(ctx context.Context) {
 	connected := b.hub.isConnected()
 	b.syncSubscriptions(connected)
-	interval := idleInterval
-	if connected {
-		interval = backstopInterval
-	}
-	interval = max(interval, time.Duration(len(b.repos))*idleSpacing)
 	now := b.Clock.Now()
 	var polls errgroup.Group
 	polls.SetLimit(maxBackstopPolls)
@@ -81,7 +74,7 @@ func (b *backstop) tick(ctx context.Context) {
 			b.reportMissed(did, r.found)
 		}
 		r.found = ""
-		if !r.polledAt.IsZero() && awake.Elapsed(r.polledAt, now) < interval {
+		if !r.polledAt.IsZero() && awake.Elapsed(r.polledAt, now) < b.interval(r, connected) {
 			continue
 		}
 		r.polledAt = now
@@ -91,6 +84,15 @@ func (b *backstop) tick(ctx context.Context) {
 		})
 	}
 	_ = polls.Wait() // the polls return no errors
+}
+
+// interval returns the time between two polls of a repository.
+func (b *backstop) interval(r *backstopRepo, connected bool) time.Duration {
+	d := idleInterval
+	if connected && r.failures == 0 {
+		d = backstopInterval
+	}
+	return max(d, time.Duration(len(b.repos))*idleSpacing)
 }
 
 // syncSubscriptions makes b.repos match the subscriptions. Behind a connected stream, a new
@@ -132,29 +134,4 @@ func (b *backstop) poll(ctx context.Context, did string, r *backstopRepo) {
 func (b *backstop) reportMissed(did, rev string) {
 	reason := fmt.Sprintf("the repository advanced from rev %q", b.hub.completeRev(did))
 	b.hub.deliver(Event{Kind: Gap, DID: did, Rev: rev, Reason: reason})
-}
-
-// accountState is the PDS's last report about an account.
-type accountState struct {
-	// inactive means that the account is inactive, and missing means that it is not on this PDS.
-	inactive, missing bool
-}
-
-func (a *accountState) unserved() bool { return a.inactive || a.missing }
-
-// report infers the account's state from err, which is the result of a call to the PDS. It delivers
-// an event if the state has changed.
-func (a *accountState) report(u *hub, did string, err error) {
-	now := accountState{inactive: errors.Is(err, atproto.ErrRepoInactive), missing: errors.Is(err, atproto.ErrRepoNotFound)}
-	switch {
-	case now.inactive && !a.inactive:
-		u.deliver(Event{Kind: Account, DID: did, Status: "inactive"})
-	case now.missing && !a.missing:
-		u.deliver(Event{Kind: Identity, DID: did}) // the account may have moved
-	case err == nil && a.unserved():
-		u.deliver(Event{Kind: Account, DID: did, Active: true})
-	}
-	if err == nil || now.unserved() {
-		*a = now
-	}
 }

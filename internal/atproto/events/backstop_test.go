@@ -106,3 +106,14 @@ func TestBackstopPollsOftenWhileTheStreamIsDown(t *testing.T) {
 		}
 	})
 }
+
+func TestBackstopReportsAnOutageBehindAConnectedStream(t *testing.T) {
+	runBehindStream(t, func(t *testing.T, w *behindStream) {
+		w.set("", atproto.ErrUnavailable)
+		require.Empty(t, w.after(backstopInterval), "a single failure")
+		require.Equal(t, []string{"Gap"}, w.after(time.Minute))
+		require.Empty(t, w.after(time.Hour))
+		w.set("1", nil)
+		require.Equal(t, []string{"Gap"}, w.after(time.Minute))
+	})
+}

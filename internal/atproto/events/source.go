@@ -18,6 +18,7 @@ const (
 	//   - A commit does not follow the previous rev, or fails verification.
 	//   - A commit is too big to list its operations.
 	//   - A poll has found a commit that the stream has not delivered.
+	//   - The polls of a repository have begun or ceased to fail, although the source is connected.
 	Gap Kind = "Gap"
 	// Account means that the account's state changed. Event.Active and Event.Status contain the new
 	// state. This kind of event never means that records were deleted.

@@ -138,8 +138,8 @@ func (s *status) reportLogin(ctx context.Context, r *report) {
 	} else {
 		r.line("Login", "password, which does not expire")
 	}
-	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionAuthorized); c != nil && c.Reason == "Refused" {
-		r.line("", "The PDS refuses this login. Log in again with: %s", login)
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionAuthorized); c != nil && (c.Reason == "Refused" || c.Reason == "CredentialsUnreadable") {
+		r.line("", "The service cannot use this login. Log in again with: %s", login)
 	} else if s.service().repo == nil {
 		r.line("", "Only a running service can tell whether the PDS accepts this login.")
 	}

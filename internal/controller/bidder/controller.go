@@ -92,7 +92,7 @@ func New(c Config) (*Controller, error) {
 	ctrl.vouches = market.NewVouches(c.Network, ctrl.Refresh)
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
-		NamedOnly: c.Network.Jetstream == "", JetstreamDown: c.Network.JetstreamDown,
+		NamedOnly: c.Network.Jetstream == "", JetstreamDown: c.Network.JetstreamDown, DirectoryDown: c.Network.DirectoryDown,
 		Warning: c.Warning, Vouches: ctrl.vouches.Of, Unreachable: c.Unreachable,
 		Poller: &market.Poller[Key]{}, Parallel: parallel, AwakeSince: ctrl.runner.Awake.Since, AccountInterval: accountInterval,
 	})

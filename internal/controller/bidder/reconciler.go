@@ -106,6 +106,8 @@ type Environment struct {
 	NamedOnly bool
 	// JetstreamDown reports whether the events of all other accounts are interrupted. It may be nil.
 	JetstreamDown func() bool
+	// DirectoryDown reports whether an account is read with a DID document that cannot be renewed. It may be nil.
+	DirectoryDown func(did string) bool
 	// Warning has the same meaning as Config.Warning.
 	Warning func(provider string) Warning
 	// Vouches returns the accounts for which the given account has vouched. It is required if an

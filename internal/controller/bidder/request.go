@@ -2,6 +2,7 @@ package bidder
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -58,7 +59,8 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 	} else if bid {
 		r.report(k, "")
 		r.backoff.reset(k)
-		return r.Poller.Requeue(k, r.Clock.Now(), time.Time{}), nil
+		r.reportTenant(k, "")
+		return r.Poller.Requeue(k, r.Clock.Now(), r.pollForAward(k, o, time.Time{})), nil
 	}
 	s, err := r.observe(ctx, k, o, own)
 	if err != nil {
@@ -84,12 +86,11 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 			continue
 		}
 		r.report(k, n.Problem)
-		outage := ""
-		if s.Remote != nil && s.Receipt != nil { // Only a receipt makes the account a tenant.
-			outage = tenantOutageReason(s.Remote.Err, r.backoff.duration(k, s.Now))
-		}
+		outage := r.requestOutage(k, s)
 		r.reportTenant(k, outage)
 		switch {
+		case n.Retry && outage != "":
+			return r.backoff.between(k, s.Now, time.Second, maxOutageBackoff), nil
 		case n.Retry:
 			return r.backoff.next(k, s.Now), nil
 		case s.Deployment != nil && s.Remote != nil && s.Remote.Err != nil:
@@ -104,9 +105,27 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		if n.Declined && !r.declined.add(k, since) {
 			return s.Now, nil
 		}
+		if s.Bid != nil && s.Receipt == nil {
+			n.RequeueAt = r.pollForAward(k, o, n.RequeueAt)
+		}
 		return r.Poller.Requeue(k, r.Clock.Now(), n.RequeueAt), nil
 	}
 	return r.Clock.Now(), nil
+}
+
+// unannouncedInterval is how often a change is looked for if no event is certain to announce it.
+const unannouncedInterval = 5 * time.Minute
+
+// pollForAward returns when to reconcile a request with an open bid, which is no later than a
+// nonzero requeueAt. Only the Jetstream announces the award of an account that the offer does not
+// follow, and it can omit that account.
+func (r *requestReconciler) pollForAward(k Key, o *v1alpha1.ComputeOffer, requeueAt time.Time) time.Time {
+	poll := r.Clock.Now().Add(unannouncedInterval)
+	unfollowed := slices.Contains(o.Spec.Requesters, Anyone) && !slices.Contains(o.Spec.Requesters, k.Requester)
+	if unfollowed && (requeueAt.IsZero() || poll.Before(requeueAt)) {
+		return poll
+	}
+	return requeueAt
 }
 
 // releaseCapacity cancels a reservation and enqueues the requests that were declined in the meantime.

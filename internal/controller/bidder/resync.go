@@ -35,11 +35,14 @@ func (r *resyncReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.Com
 		problem = reasonRequestersUnreachable
 	}
 	r.report(k, problem)
-	outage := r.outageToReport(k, o, tenantOutageReason(err, r.backoff.duration(k, now)))
+	outage := r.outageToReport(k, o, err, now)
 	r.reportTenant(k, outage)
 	switch {
 	case err == nil:
 		r.backoff.reset(k)
+		if outage != "" { // The offer may stop following the account before the directory returns.
+			return now.Add(unannouncedInterval)
+		}
 		return time.Time{}
 	case outage != "" || readyCondition(o).Reason == reasonRequestersUnreachable:
 		return r.backoff.between(k, now, retryFirst, accountInterval)
@@ -49,7 +52,11 @@ func (r *resyncReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.Com
 
 // outageToReport returns the reason for an account's outage if it concerns the host, and otherwise "".
 // An account that may rent and has no guest can be offline without harm.
-func (r *resyncReconciler) outageToReport(k Key, o *v1alpha1.ComputeOffer, reason string) string {
+func (r *resyncReconciler) outageToReport(k Key, o *v1alpha1.ComputeOffer, err error, now time.Time) string {
+	reason := tenantOutageReason(err, r.backoff.duration(k, now))
+	if r.DirectoryDown != nil && r.DirectoryDown(k.Requester) {
+		reason = socialwebv1alpha1.ReasonDirectoryUnavailable
+	}
 	hasGuest := slices.ContainsFunc(r.API.Guests(k.offerKey()), func(d *v1alpha1.ManagedDeployment) bool { return d.Spec.Tenant == k.Requester })
 	if hasGuest || reason == socialwebv1alpha1.ReasonDirectoryUnavailable && slices.Contains(r.requesters(o), k.Requester) {
 		return reason

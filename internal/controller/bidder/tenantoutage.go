@@ -2,6 +2,7 @@ package bidder
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -25,6 +26,25 @@ func tenantOutageReason(err error, lasted time.Duration) string {
 	return market.OutageReason(err)
 }
 
+// requestOutage returns the reason why a request's account cannot be read, if that concerns the host.
+func (r *requestReconciler) requestOutage(k Key, s *Observed) string {
+	if s.Remote == nil {
+		return ""
+	}
+	reason := tenantOutageReason(s.Remote.Err, r.backoff.duration(k, s.Now))
+	if s.Receipt != nil {
+		if market.IsFinal(s.Receipt.Value.State) {
+			return ""
+		}
+		return reason
+	}
+	// The account is not a tenant yet. It controls its own PDS and did:web, but not the did:plc directory.
+	if reason == socialwebv1alpha1.ReasonDirectoryUnavailable && strings.HasPrefix(k.Requester, "did:plc:") {
+		return reason
+	}
+	return ""
+}
+
 // reportTenant stores why the account of a key cannot be read, and enqueues the offer if that has changed.
 func (r *Environment) reportTenant(k Key, reason string) {
 	if r.tenantOutages.set(k, reason) {
@@ -37,7 +57,7 @@ func (r *Environment) reportTenant(k Key, reason string) {
 func (r *offerReconciler) setTenantsReachable(k Key, o *v1alpha1.ComputeOffer, s *v1alpha1.ComputeOfferStatus) {
 	found := r.tenantOutages.of(k)
 	for _, cause := range []struct{ reason, format string }{
-		{socialwebv1alpha1.ReasonDirectoryUnavailable, "the directory that serves the DID document of %.256q does not answer, so its requests wait: " +
+		{socialwebv1alpha1.ReasonDirectoryUnavailable, "the directory that serves the DID document of %.256q does not answer, so new guests wait, and a move of the account would go unnoticed: " +
 			"check this host's network, or wait for the directory"},
 		{socialwebv1alpha1.ReasonPeerPDSUnavailable, "the PDS of tenant %.256q does not answer, so its guests can be neither changed nor released: " +
 			"check this host's network, or tell the tenant"},

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	socialwebv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -60,4 +61,44 @@ func TestOnlyAnOpenOfferDependsOnTheJetstream(t *testing.T) {
 		in.r.JetstreamDown = func() bool { return true }
 		require.Equal(t, want, in.ready().Reason)
 	}
+}
+
+func TestOfferNamesTheDirectoryAlthoughReadsWork(t *testing.T) {
+	in, k := newInstallation(t, false), Key{Offer: "offer", Requester: alice}
+	for _, want := range []string{socialwebv1alpha1.ReasonDirectoryUnavailable, ""} {
+		in.r.DirectoryDown = func(string) bool { return want != "" }
+		require.Equal(t, want, in.tenantReasonAfter(0, k))
+	}
+}
+
+func TestWhichRequestsReportAnOutage(t *testing.T) {
+	const stranger = "did:plc:ewvi7nxzyoun6zhxrhs64oiz"
+	for name, tc := range map[string]struct {
+		did, state string
+		err        error
+		want       bool
+	}{
+		"a claim":                   {stranger, market.ReceiptClaimed, atproto.ErrUnavailable, true},
+		"a claim that has failed":   {stranger, market.ReceiptFailed, atproto.ErrUnavailable, false},
+		"a stranger's PDS":          {stranger, "", atproto.ErrUnavailable, false},
+		"a stranger's own document": {"did:web:example.com", "", atproto.ErrDirectoryUnavailable, false},
+		"the shared directory":      {stranger, "", atproto.ErrDirectoryUnavailable, true},
+	} {
+		r, k, s := &requestReconciler{}, Key{Requester: tc.did}, runningGuest(t)
+		s.Remote.Err, s.Receipt.Value.State = tc.err, tc.state
+		if tc.state == "" {
+			s.Receipt = nil
+		}
+		r.backoff.next(k, s.Now.Add(-time.Hour))
+		require.Equal(t, tc.want, r.requestOutage(k, s) != "", name)
+	}
+}
+
+func TestOpenBidIsPolledIfOnlyTheJetstreamAnnouncesItsAward(t *testing.T) {
+	in := newInstallation(t, false)
+	o := in.offers["offer"]
+	o.Spec.Requesters = []string{Anyone}
+	require.Equal(t, start.Add(5*time.Minute), in.r.requestReconciler.pollForAward(guestKey, o, start.Add(time.Hour)))
+	o.Spec.Requesters = []string{Anyone, alice}
+	require.Zero(t, in.r.requestReconciler.pollForAward(guestKey, o, time.Time{}))
 }

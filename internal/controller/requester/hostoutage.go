@@ -5,12 +5,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
-
-// newOutageInterval is the longest retry interval while a host's outage is too short to be a problem.
-const newOutageInterval = time.Minute
 
 var hostOutages = map[string]string{
 	v1alpha1.ReasonDirectoryUnavailable: "the directory that serves the host's DID document does not answer",
@@ -30,7 +26,5 @@ func (d *decider) reportHostOutage() {
 		hostOutages[d.HostOutage]+", so the guest's start, end and power changes cannot be confirmed")
 	// No event announces the end of an outage that the stream has not noticed.
 	since := condition(d.status.Conditions, v1alpha1.ConditionReceiptReadable).LastTransitionTime.Time
-	if d.Now.Sub(since) < fault.Patience {
-		d.requeueBy(d.Now.Add(newOutageInterval))
-	}
+	d.requeueBy(d.Now.Add(max(time.Minute, d.Now.Sub(since)/10)))
 }

@@ -22,7 +22,7 @@ func TestContractNamesWhyItsHostCannotBeRead(t *testing.T) {
 		s.Now = s.Now.Add(time.Hour)
 		next = s.decide()
 		require.Nil(t, next.Status, "a lasting outage causes one write")
-		require.Equal(t, s.Now.Add(heldOutageInterval), next.RequeueAt)
+		require.Equal(t, s.Now.Add(6*time.Minute), next.RequeueAt)
 
 		s.ReceiptRead, s.HostOutage = true, ""
 		s.decide()

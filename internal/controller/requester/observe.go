@@ -2,6 +2,7 @@ package requester
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -112,6 +113,9 @@ func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.Comp
 	}
 	key := atproto.Key{Collection: lexicons.MarketReceipt, RKey: market.BidKey(a.RFP.URI)}
 	rec, err := read(ctx, did, key)
+	if a.ClosedAt != nil && compute.MayHaveRun(c) && errors.Is(err, atproto.ErrDirectoryUnavailable) {
+		rec, err = r.Remote.Read(ctx, did, key) // No attempt follows, and a stale receipt only delays the end.
+	}
 	if err != nil {
 		s.ReceiptRead = false // the state of the receipt is unknown
 		s.HostOutage = market.OutageReason(err)

@@ -104,8 +104,17 @@ func loginError(err error, what string) error {
 // find reads credentials from a provider. It reports missing credentials as ErrUnauthorized.
 func find(ctx context.Context, p credentials.Provider, workspace, name string) (credentials.Credentials, error) {
 	c, err := p.Get(ctx, workspace, name)
-	if errors.Is(err, credentials.ErrNotFound) {
-		err = fmt.Errorf("%w: %w", atproto.ErrUnauthorized, err)
+	switch {
+	case errors.Is(err, credentials.ErrNotFound):
+		return c, fmt.Errorf("%w: %w", atproto.ErrUnauthorized, err)
+	case err != nil:
+		return c, &providerError{err}
 	}
-	return c, err
+	return c, nil
 }
+
+// providerError means that credentials are incomplete or cannot be read.
+type providerError struct{ error }
+
+// Unwrap returns the cause.
+func (e *providerError) Unwrap() error { return e.error }

@@ -2,6 +2,7 @@ package repomanager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -120,4 +122,21 @@ func TestFailuresHaveTheirOwnReasons(t *testing.T) {
 		conditions{list: &list}.reachable(tc.repo, repostore.RepoState{Err: tc.err}, true)
 		require.Equal(t, want, list[0].Reason)
 	}
+}
+
+// brokenCredentials is a provider whose credentials are incomplete.
+type brokenCredentials struct{}
+
+func (brokenCredentials) Get(context.Context, string, string) (credentials.Credentials, error) {
+	return credentials.Credentials{}, errors.New("the password is empty")
+}
+
+func TestBrokenCredentialsAreNoOutage(t *testing.T) {
+	r := &repo{conn: &connection{auth: &rotatingAuth{provider: brokenCredentials{}}}, authChecked: time.Now()}
+	_, err := authorize(t, r.conn.auth)
+	require.Error(t, err)
+	obj := named("ws", "a")
+	obj.Spec.CredentialsRef = &v1alpha1.CredentialsReference{Name: "a"}
+	conditions{list: &obj.Status.Conditions}.authorized(r, obj)
+	require.Equal(t, "CredentialsUnreadable", obj.Status.Conditions[0].Reason)
 }

@@ -163,6 +163,9 @@ func (c conditions) authorized(r *repo, obj *v1alpha1.AtprotoRepo) checkResult {
 		v, reason = unknown, "NotAsked"
 	case err != nil:
 		v, reason, message = no, reasonOf(err), err.Error()
+		if _, ok := errors.AsType[*providerError](err); ok {
+			reason = "CredentialsUnreadable"
+		}
 	}
 	c.set(v1alpha1.ConditionAuthorized, v, reason, message)
 	return v
