@@ -237,7 +237,7 @@ ifeq ($(MAKELEVEL),0)
 endif
 else
 	@targets=$$(hack/test-requirements.sh $(PKGS)); test -z "$$targets" || $(MAKE) --no-print-directory --silent $$targets
-	hack/report-left-out.sh env $(GO_TEST_CACHED) $(TEST_FLAGS) $(ARGS) $(PKGS)
+	hack/report-left-out.sh env $(GO_TEST_CACHED) $(TEST_FLAGS) $(PKGS) $(ARGS)
 endif
 
 # Lists the packages with tests that match the first argument, but not the second.
