@@ -22,8 +22,8 @@ func TestPauseDoublesWhileItsLengthIsUnknown(t *testing.T) {
 				clk.Step(wait)
 				return wait
 			}
-			for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300} {
-				require.Equal(t, seconds*time.Second, refuse())
+			for _, seconds := range []float64{1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300} {
+				require.InDelta(t, seconds, refuse().Seconds(), 0)
 			}
 			b.Observe(r, http.StatusOK, http.Header{})
 			require.Equal(t, time.Second, refuse())

@@ -232,6 +232,11 @@ func (u *update) dispatch(ctx context.Context, sn objectdb.Snapshot, obj runtime
 		}
 		return u.private(ctx, sn, obj, sn.Stamp)
 	}
+	return u.putDeclaration(ctx, sn, obj)
+}
+
+// putDeclaration writes the changed declaration of a bound object to its record.
+func (u *update) putDeclaration(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
 	m, uri, err := u.declarable(u.ref, sn)
 	if err != nil {
 		return finished, err
