@@ -25,6 +25,8 @@ jobs:
       with:
         go-version: "1.26"
     - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends ${{ matrix.packages }}
+    # The runner's image can contain a crun of its own, which precedes Ubuntu's on the PATH.
+    - run: sudo rm -f /usr/local/bin/crun
     - run: make build
     - name: Upgrade a guest, and run Docker in it
       run: |

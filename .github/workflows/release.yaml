@@ -12,6 +12,11 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
+    - name: Check the settings
+      env:
+        IMAGE: ${{ vars.IMAGE }}
+      run: |
+        : "${IMAGE:?set the variable IMAGE in the settings of the repository}"
     - uses: actions/checkout@v5
       with:
         fetch-depth: 0
@@ -28,7 +33,6 @@ jobs:
         REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD || github.token }}
         REGISTRY_USER: ${{ vars.REGISTRY_USER || github.actor }}
       run: |
-        : "${IMAGE:?set the variable IMAGE in the settings of the repository}"
         docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_PASSWORD"
         make push IMAGE="$IMAGE:$GITHUB_REF_NAME"
     - name: Publish the files
