@@ -6,7 +6,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/apiserver/pkg/warning"
@@ -67,6 +69,26 @@ func TestStaleReads(t *testing.T) {
 	if _, err := r.list(warning.WithWarningRecorder(r.ctx(), got)); err != nil || len(got.all) > 0 {
 		t.Errorf("after the outage: %v, warnings %q, want success and no warnings", err, got.all)
 	}
+}
+
+// Otherwise a short outage would remain a problem, and would be notified.
+func TestRepositoryIsReachableAfterAnOutageWithoutARead(t *testing.T) {
+	w := newWorld(t)
+	r := w.prepareLive("A")
+	r.hub.SetRepo(MountedRepo{Workspace: w.ws, Name: testRepo, Repo: w.repo, Source: r.src, Default: true, Access: AccessReadWrite})
+	r.hub.SetMountsLoaded()
+	r.run()
+	_, err := r.list(r.ctx())
+	require.NoError(t, err)
+	w.repo.setDown(atproto.ErrUnavailable)
+	_, err = r.list(r.ctx())
+	require.Error(t, err)
+
+	w.repo.setDown(nil)
+	require.Eventually(t, func() bool {
+		state, _ := r.hub.RepoState(w.ws, testRepo)
+		return state.Reachable
+	}, 30*time.Second, 10*time.Millisecond)
 }
 
 // Consistent reads and create requests fail until every AtprotoRepo is loaded.

@@ -46,10 +46,13 @@ func (m *mount) retestOutage(ctx context.Context) error {
 	if m.knownOutage() == nil {
 		return nil
 	}
-	_, err := m.latestHead(ctx)
+	head, err := m.latestHead(ctx)
 	if err != nil {
 		m.noteResponse("", err)
 		return outageIn(err)
+	}
+	if m.progress.Reached(head.Rev) { // Otherwise the ingest of the new commits shows whether the PDS works.
+		m.noteResponse(head.Rev, nil)
 	}
 	m.setOutage(nil)
 	return nil

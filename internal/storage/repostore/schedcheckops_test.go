@@ -157,7 +157,7 @@ func (s *schedule) checkUpdateIsCurrent(o *schedOp) {
 		return
 	}
 	if len(o.warnings.all) > 0 {
-		if s.plan.faults == 0 && !s.jumped && o.took < schedCheckTimeout {
+		if s.plan.faults == 0 && s.jumped < schedCheckTimeout && o.took < schedCheckTimeout {
 			s.violation("%s warns of an outage without an injected fault: %q", o, o.warnings.all)
 		}
 		return

@@ -61,9 +61,9 @@ type schedule struct {
 	stopping bool
 	restarts int
 	faults   int
-	jumped   bool     // time has jumped, so a pending call of the PDS may have timed out
-	dropped  bool     // an event was lost
-	found    []string // violations
+	jumped   time.Duration // the sum of the jumps of time, in which a pending call of the PDS may have timed out
+	dropped  bool          // an event was lost
+	found    []string      // violations
 }
 
 // plan limits the operations and faults that a schedule can contain.
@@ -218,8 +218,9 @@ func (s *schedule) next(stay int) {
 		return
 	case what == 30 && s.plan.jumps > 0:
 		s.plan.jumps--
-		s.jumped = true
-		s.pass([]time.Duration{time.Second, schedTerm + time.Second}[c.pick(2)])
+		jump := []time.Duration{time.Second, schedTerm + time.Second}[c.pick(2)]
+		s.jumped += jump
+		s.pass(jump)
 		return
 	case what >= 27 && what < 30 && s.repo.land():
 		s.note("-- a late write lands")
