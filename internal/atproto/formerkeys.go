@@ -104,6 +104,10 @@ func (k *Keys) history(ctx context.Context, did string) (home string, former []a
 		defer k.mu.Unlock()
 		return c.home, c.former, nil
 	}
+	if c := k.cached(did); c != nil && now.Before(c.retryAt) {
+		defer k.mu.Unlock()
+		return "", nil, c.err
+	}
 	k.mu.Unlock()
 	ident, err := k.source.Resolve(ctx, did)
 	if err != nil {

@@ -2,6 +2,7 @@ package atproto
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -18,7 +19,8 @@ import (
 // KeyResolver finds the key that signs an account's commits.
 type KeyResolver interface {
 	// SigningKey returns an account's key. If the last argument is true, the key is read again in
-	// case it was rotated. Pass true after a signature has failed to verify.
+	// case it was rotated. Pass true after a signature has failed to verify. The result is then
+	// ErrDirectoryUnavailable if a rotation cannot be ruled out.
 	SigningKey(ctx context.Context, did string, fresh bool) (atcrypto.PublicKey, error)
 }
 
@@ -104,10 +106,15 @@ func (k *Keys) SigningKey(ctx context.Context, did string, fresh bool) (atcrypto
 	case <-ctx.Done():
 		err = fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
 	}
-	if known != nil {
+	if known != nil && !mayHaveRotated(fresh, err) {
 		return known, nil
 	}
 	return nil, fmt.Errorf("signing key of %s: %w", did, err)
+}
+
+// mayHaveRotated reports whether a caller that doubts the cached key has failed to learn the current one.
+func mayHaveRotated(fresh bool, err error) bool {
+	return fresh && errors.Is(err, ErrDirectoryUnavailable)
 }
 
 // fromCache returns the cached result. The boolean is true if that result is still valid. Otherwise
@@ -121,10 +128,10 @@ func (k *Keys) fromCache(did string, fresh bool) (key atcrypto.PublicKey, done b
 	}
 	now := k.clock.Now()
 	failedRecently := now.Before(c.retryAt)
+	if failedRecently && (c.key == nil || mayHaveRotated(fresh, c.err)) {
+		return nil, true, fmt.Errorf("signing key of %s: %w", did, c.err)
+	}
 	if c.key == nil {
-		if failedRecently {
-			return nil, true, fmt.Errorf("signing key of %s: %w", did, c.err)
-		}
 		return nil, false, nil
 	}
 	ttl := keyTTL

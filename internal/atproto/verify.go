@@ -37,7 +37,9 @@ func (c *Client) verifiedCommit(ctx context.Context, b *carproof.Blocks) (*repo.
 	if err != nil {
 		return nil, Commit{}, badData(err)
 	}
-	if err := VerifySignature(ctx, c.cfg.Keys, c.cfg.DID, commit); err != nil && !(errors.Is(err, ErrBadData) && commit.DID == c.cfg.DID && c.signedBeforeMigration(ctx, commit)) {
+	err = VerifySignature(ctx, c.cfg.Keys, c.cfg.DID, commit)
+	mayBeImported := commit.DID == c.cfg.DID && (errors.Is(err, ErrBadData) || errors.Is(err, ErrDirectoryUnavailable))
+	if err != nil && (!mayBeImported || !c.signedBeforeMigration(ctx, commit)) {
 		return nil, Commit{}, err
 	}
 	at := Commit{CID: b.Root().String(), Rev: commit.Rev}
