@@ -46,3 +46,18 @@ func TestFaultsFailTheTest(t *testing.T) {
 		require.Contains(t, r.failures.String(), want)
 	}
 }
+
+// A live page can move a control after Click has found its position.
+func TestClickFollowsAControlThatMoves(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `<!doctype html><style>button:not([hidden]) { display: block; width: 9em }</style>
+			<button id="other" hidden onclick="log.append('other ')">Other</button>
+			<button id="wanted" onclick="log.append('wanted ')">Wanted</button><p id="log"></p>
+			<script>wanted.scrollIntoView = () => queueMicrotask(() => { other.hidden = false })</script>`)
+	}))
+	defer server.Close()
+	p := Start(t, Options{})
+	p.Open(server.URL)
+	p.Click("Wanted")
+	require.Equal(t, "wanted ", Eval[string](p, "log.textContent"))
+}

@@ -72,16 +72,31 @@ func (p *Page) See(texts ...string) {
 	}
 }
 
-// Click waits until the named control is enabled, and clicks it with the mouse.
+// Click waits until the named control is enabled, and clicks it with the mouse. If the page moves the control
+// at that moment, Click discards the click and aims again.
 func (p *Page) Click(name string) {
 	p.t.Helper()
-	p.waitEnabled(name)
-	at := Eval[[2]float64](p, `(e => {
-		e.scrollIntoView({block: 'center'})
-		const r = e.getClientRects()[0]
-		return [r.x + r.width / 2, r.y + r.height / 2]
-	})(`+Control(name)+`)`)
-	p.do(chromedp.MouseClickXY(at[0], at[1]))
+	testwait.Until(p.t, "a click reaches "+name, func() error {
+		p.waitEnabled(name)
+		at := Eval[[2]float64](p, `(find => {
+			window.testClick = {missed: false, guard: new AbortController()}
+			addEventListener('click', event => {
+				if (find()?.contains(event.target)) return
+				testClick.missed = true
+				event.preventDefault()
+				event.stopImmediatePropagation()
+			}, {capture: true, once: true, signal: testClick.guard.signal})
+			find().scrollIntoView({block: 'center'})
+			const r = find().getClientRects()[0]
+			return [r.x + r.width / 2, r.y + r.height / 2]
+		})(() => `+Control(name)+`)`)
+		p.do(chromedp.MouseClickXY(at[0], at[1]))
+		// The expression fails only if the click has opened another page.
+		if missed, _ := Try[bool](p, "testClick.guard.abort(), testClick.missed"); missed {
+			return errors.New("another element is at the control's position")
+		}
+		return nil
+	})
 }
 
 func (p *Page) waitEnabled(name string) {
