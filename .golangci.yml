@@ -353,6 +353,7 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "providers do not depend on controllers"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/guest
+            - socialweb.computer/infra-apiserver/internal/model/providerinfo
             - socialweb.computer/infra-apiserver/internal/provider
             - socialweb.computer/infra-apiserver/pkg/provider
             - socialweb.computer/infra-apiserver/internal/util

@@ -12,6 +12,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -133,7 +134,7 @@ func (s *Server) live(ctx context.Context, _ *http.Request, page *socket) error 
 func (s *Server) login(ctx context.Context, g *guest, version string) (*guestclient.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	private, public, err := guestaccess.GenerateSSHKey()
+	private, public, err := authorizedkey.Generate()
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/url"
 	"os"
@@ -12,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // This file checks flags against the local machine, so that problems are reported before anything
@@ -112,24 +113,15 @@ func checkFiles(files []flagValue) []error {
 func checkReadable(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return cause(err)
+		return printable.WithoutPath(err)
 	}
 	defer f.Close() //nolint:errcheck // nothing was written
 	if st, err := f.Stat(); err != nil {
-		return cause(err)
+		return printable.WithoutPath(err)
 	} else if st.IsDir() {
 		return errors.New("is a directory")
 	}
 	return nil
-}
-
-// cause removes the file name from a path error.
-func cause(err error) error {
-	var failed *fs.PathError
-	if errors.As(err, &failed) {
-		return failed.Err
-	}
-	return err
 }
 
 // checkBothOrNeither returns an error if only one of two flags is set.
@@ -147,7 +139,7 @@ func checkEtcdServers(servers []string) []error {
 	var errs []error
 	for _, s := range servers {
 		if u, err := url.Parse(s); err != nil || !slices.Contains([]string{"http", "https", "unix", "unixs"}, u.Scheme) || u.Host+u.Path == "" {
-			errs = append(errs, fmt.Errorf("--etcd-servers %q: invalid etcd URL: use a value such as https://etcd.example.com:2379", withoutPassword(s)))
+			errs = append(errs, fmt.Errorf("--etcd-servers %q: invalid etcd URL: use a value such as https://etcd.example.com:2379", printable.WithoutPassword(s)))
 		}
 	}
 	return errs
@@ -170,17 +162,9 @@ func checkURL(f flagValue, schemes ...string) []error {
 	switch {
 	case err != nil, !slices.Contains(schemes, u.Scheme), u.Hostname() == "":
 		return []error{fmt.Errorf("%s %q: not a URL with the scheme %s and a host: use a value such as %s://host.example.com",
-			f.flag, withoutPassword(f.value), strings.Join(schemes, " or "), schemes[0])}
+			f.flag, printable.WithoutPassword(f.value), strings.Join(schemes, " or "), schemes[0])}
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
 		return []error{fmt.Errorf("%s %q: must contain only a scheme and a host: use a value such as %s://%s", f.flag, u.Redacted(), schemes[0], u.Hostname())}
 	}
 	return nil
-}
-
-// withoutPassword removes everything before the last "@", so that a malformed URL is safe to print.
-func withoutPassword(value string) string {
-	if at := strings.LastIndex(value, "@"); at >= 0 {
-		return "…" + value[at:]
-	}
-	return value
 }

@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/startup"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 const (
@@ -155,7 +156,7 @@ func (o *Options) checkDatabase() []error {
 		{"--etcd-cafile", t.TrustedCAFile}, {"--etcd-certfile", t.CertFile}, {"--etcd-keyfile", t.KeyFile},
 	} {
 		if f.value != "" {
-			errs = append(errs, fmt.Errorf("--database and %s %q are mutually exclusive: remove one", f.flag, withoutPassword(f.value)))
+			errs = append(errs, fmt.Errorf("--database and %s %q are mutually exclusive: remove one", f.flag, printable.WithoutPassword(f.value)))
 		}
 	}
 	return errs

@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // KCPCredentials configures two features: reading the Secrets of kcp workspaces, and detecting that
@@ -69,7 +70,7 @@ func (o *KCPCredentials) Validate() []error {
 	}
 	if f := o.Kubeconfig; f != "" {
 		if _, err := os.Stat(f); err != nil {
-			errs = append(errs, fmt.Errorf("%s %q: %w: specify a readable file", flagKCPKubeconfig, f, cause(err)))
+			errs = append(errs, fmt.Errorf("%s %q: %w: specify a readable file", flagKCPKubeconfig, f, printable.WithoutPath(err)))
 		} else if _, err := export.Load(f, o.Export); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", flagKCPKubeconfig, err))
 		}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/util/cert"
 
 	"socialweb.computer/infra-apiserver/internal/server/filters"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/registry/execution"
 )
 
@@ -68,7 +69,7 @@ func (o *KCPOptions) Validate() []error {
 	var errs []error
 	if f := o.ShardClientCAFile; f != "" {
 		if _, err := cert.CertsFromFile(f); err != nil {
-			errs = append(errs, fmt.Errorf("%s %q: %w: specify a file with PEM certificates, or omit the flag", flagShardCA, f, cause(err)))
+			errs = append(errs, fmt.Errorf("%s %q: %w: specify a file with PEM certificates, or omit the flag", flagShardCA, f, printable.WithoutPath(err)))
 		}
 		if len(o.ShardAllowedNames) == 0 {
 			errs = append(errs, fmt.Errorf("%s is empty: specify at least one pattern, such as system:kcp:shard:*", flagShardNames))

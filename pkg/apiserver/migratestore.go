@@ -12,6 +12,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // migrationProbeTimeout limits the check that etcd is reachable. A healthy etcd responds much
@@ -75,7 +76,7 @@ func (m *StoreMigration) Run(ctx context.Context) (keys int, err error) {
 	probe, cancel := context.WithTimeout(ctx, migrationProbeTimeout)
 	defer cancel()
 	if _, err := etcd.Get(probe, m.Prefix+"/health"); err != nil {
-		return 0, fmt.Errorf("--etcd-servers %q: etcd is not responding: %w", withoutPassword(m.Etcd.ServerList[0]), err)
+		return 0, fmt.Errorf("--etcd-servers %q: etcd is not responding: %w", printable.WithoutPassword(m.Etcd.ServerList[0]), err)
 	}
 	return pgetcd.Copy(ctx, etcd, m.Prefix+"/", c)
 }

@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/server/repomanager"
 	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // RepoOptions configures access to atproto repositories.
@@ -97,7 +98,7 @@ func (o *RepoOptions) Validate() []error {
 	}
 	if dir := o.CredentialsDir; dir != "" {
 		if st, err := os.Stat(dir); err != nil {
-			errs = append(errs, fmt.Errorf("--credentials-dir %q: %w: create it, or omit the flag", dir, cause(err)))
+			errs = append(errs, fmt.Errorf("--credentials-dir %q: %w: create it, or omit the flag", dir, printable.WithoutPath(err)))
 		} else if !st.IsDir() {
 			errs = append(errs, fmt.Errorf("--credentials-dir %q: is not a directory: specify a directory", dir))
 		}

@@ -12,13 +12,13 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/client/remote"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 )
 
 func TestOnlyAnOpenPortIsBlamedOnMemory(t *testing.T) {
-	_, key, err := guestaccess.GenerateSSHKey()
+	_, key, err := authorizedkey.Generate()
 	require.NoError(t, err)
 	for want, dial := range map[string]client.Dialer{
 		"cannot be reached": func(ctx context.Context, _, _ string) (net.Conn, error) { // A firewall drops the packets.

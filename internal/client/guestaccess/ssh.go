@@ -2,9 +2,6 @@ package guestaccess
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -21,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -80,7 +78,7 @@ func RequestSSHAccess(ctx context.Context, c *client.Client, g client.GuestRef, 
 
 // Dial logs in to the current guest of a contract with a new key. The context limits only the login.
 func Dial(ctx context.Context, c *client.Client, g client.GuestRef) (*guestclient.Client, error) {
-	private, public, err := GenerateSSHKey()
+	private, public, err := authorizedkey.Generate()
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +152,7 @@ func (a *SSHAccess) KnownHosts(alias string) []byte {
 }
 
 // GuestConfig returns the settings for a login with Go's SSH client. The argument is the private
-// key from GenerateSSHKey. GuestConfig also returns the certificate.
+// key from authorizedkey.Generate. GuestConfig also returns the certificate.
 func (a *SSHAccess) GuestConfig(private []byte) (guestclient.Config, *ssh.Certificate, error) {
 	config := guestclient.Config{Endpoint: a.Endpoint(), User: a.User, DialContext: a.Dial}
 	for _, key := range a.HostKeys {
@@ -171,20 +169,6 @@ func (a *SSHAccess) GuestConfig(private []byte) (guestclient.Config, *ssh.Certif
 	}
 	config.Signer, err = ssh.NewCertSigner(certificate, key)
 	return config, certificate, err
-}
-
-// GenerateSSHKey returns a new private key in OpenSSH's file format, and its public key.
-func GenerateSSHKey() ([]byte, ssh.PublicKey, error) {
-	public, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return nil, nil, err
-	}
-	block, err := ssh.MarshalPrivateKey(private, "")
-	if err != nil {
-		return nil, nil, err
-	}
-	key, err := ssh.NewPublicKey(public)
-	return pem.EncodeToMemory(block), key, err
 }
 
 // noGuestAdvice says why a ComputeContract has no guest, or how to wait for it.

@@ -13,12 +13,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/client/remote"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market/recoverplan"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -104,7 +104,7 @@ func (l *Live) readObjects(ctx context.Context, f *recoverplan.Facts) error {
 
 // probe finds the guests that present their host keys. It offers them only a new key, which they refuse.
 func (l *Live) probe(ctx context.Context, f *recoverplan.Facts) error {
-	private, _, err := guestaccess.GenerateSSHKey()
+	private, _, err := authorizedkey.Generate()
 	if err != nil {
 		return err
 	}

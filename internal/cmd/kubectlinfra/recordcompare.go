@@ -2,7 +2,6 @@ package kubectlinfra
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/fieldpath"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/install"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/record"
 )
@@ -77,7 +77,7 @@ func (p *pair) compare() ([]row, error) {
 // argument contains the paths of the fields that the kind defines.
 func rowsOf(inRecord, inObject map[string]string, known sets.Set[string]) []row {
 	paths := sets.KeySet(inRecord).Union(sets.KeySet(inObject)).UnsortedList()
-	slices.SortFunc(paths, comparePaths)
+	slices.SortFunc(paths, fieldpath.Compare)
 	rows := make([]row, len(paths))
 	for i, path := range paths {
 		r := row{same, path, inRecord[path], inObject[path]}
@@ -142,17 +142,4 @@ func flattenInto(out map[string]string, path string, value any) error {
 	}
 	out[path] = strings.TrimSuffix(leaf.String(), "\n")
 	return nil
-}
-
-// comparePaths orders paths by field name, and list items by index.
-func comparePaths(a, b string) int {
-	split := func(r rune) bool { return r == '.' || r == '[' || r == ']' }
-	return slices.CompareFunc(strings.FieldsFunc(a, split), strings.FieldsFunc(b, split), func(x, y string) int {
-		i, err1 := strconv.Atoi(x)
-		j, err2 := strconv.Atoi(y)
-		if err1 == nil && err2 == nil {
-			return cmp.Compare(i, j)
-		}
-		return cmp.Compare(x, y)
-	})
 }

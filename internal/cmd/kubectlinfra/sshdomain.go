@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
@@ -147,7 +147,7 @@ func (d sshDomain) ensureKey() error {
 	public, err := d.publicKey()
 	if err != nil {
 		var private []byte
-		if private, public, err = guestaccess.GenerateSSHKey(); err != nil {
+		if private, public, err = authorizedkey.Generate(); err != nil {
 			return err
 		}
 		if err := atomicfile.Write(d.keyFile(), private, 0o600); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/internal/util/openssh"
 )
 
@@ -47,7 +48,7 @@ type sshLogin struct {
 
 // newSSHLogin prepares a login to the guest of a contract. The caller must close it.
 func newSSHLogin(ctx context.Context, c *client.Client, g client.GuestRef) (*sshLogin, error) {
-	private, public, err := guestaccess.GenerateSSHKey()
+	private, public, err := authorizedkey.Generate()
 	if err != nil {
 		return nil, err
 	}

@@ -233,12 +233,7 @@ func (a *apiClient) Contract(ctx context.Context, k Key) (*v1alpha1.ComputeContr
 
 // Sharing implements API.
 func (a *apiClient) Sharing(workspace, repository string) []*v1alpha1.ComputeContract {
-	found, _ := a.informer.GetIndexer().ByIndex(indexRepository, workspace+"/"+repository) // the index exists
-	contracts := make([]*v1alpha1.ComputeContract, len(found))
-	for i := range found {
-		contracts[i] = found[i].(*v1alpha1.ComputeContract)
-	}
-	return contracts
+	return framework.ByIndex[*v1alpha1.ComputeContract](a.informer, indexRepository, workspace+"/"+repository)
 }
 
 // UpdateStatus implements API.

@@ -52,12 +52,7 @@ func byOwner(o any) ([]string, error) {
 
 // OwnedBy returns the ComputeContracts of an owner. The informer is that of Informers.ComputeContracts.
 func OwnedBy(contracts cache.SharedIndexInformer, workspace string, owner types.UID) []*v1alpha1.ComputeContract {
-	found, _ := contracts.GetIndexer().ByIndex(indexOwner, workspace+"/"+string(owner)) // The index exists.
-	owned := make([]*v1alpha1.ComputeContract, len(found))
-	for i := range found {
-		owned[i] = found[i].(*v1alpha1.ComputeContract)
-	}
-	return owned
+	return ByIndex[*v1alpha1.ComputeContract](contracts, indexOwner, workspace+"/"+string(owner))
 }
 
 // Siblings returns the ComputeContracts that have the same owner as c, including the cached version of c.

@@ -213,3 +213,13 @@ func Get[T any](informer cache.SharedIndexInformer, key string) (none T) {
 	}
 	return o.(T)
 }
+
+// ByIndex returns the objects in an informer's cache that have a value in an index. The index must exist.
+func ByIndex[T any](informer cache.SharedIndexInformer, index, value string) []T {
+	found, _ := informer.GetIndexer().ByIndex(index, value) // It fails only without the index.
+	objects := make([]T, len(found))
+	for i, o := range found {
+		objects[i] = o.(T)
+	}
+	return objects
+}

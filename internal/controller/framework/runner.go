@@ -129,11 +129,14 @@ func OnChange(informer cache.SharedIndexInformer, changed func(old, current any)
 	return Watch{Informer: informer, Handler: cache.ResourceEventHandlerFuncs{
 		AddFunc:    func(o any) { changed(nil, o) },
 		UpdateFunc: changed,
-		DeleteFunc: func(o any) {
-			if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok {
-				o = tombstone.Obj
-			}
-			changed(o, nil)
-		},
+		DeleteFunc: func(o any) { changed(LastKnown(o), nil) },
 	}}
+}
+
+// LastKnown returns the object of an informer's event. If the informer has missed a deletion, it is the last cached state.
+func LastKnown(o any) any {
+	if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok {
+		return tombstone.Obj
+	}
+	return o
 }

@@ -33,12 +33,8 @@ func newPoolController(c *Config, clients *framework.Clients, offers, deployment
 	p := &poolController{offers: offers, queue: framework.NewQueue[poolKey]("infra_hosting_pools", c.Clock)}
 	p.reconciler = &poolReconciler{
 		providers: c.Providers, host: c.Host, clock: c.Clock, offer: p.cached,
-		deployments: func(k poolKey) (out []*v1alpha1.ManagedDeployment) {
-			found, _ := deployments.GetIndexer().ByIndex(indexOffer, k.cacheKey()) // it fails only without the index
-			for _, d := range found {
-				out = append(out, d.(*v1alpha1.ManagedDeployment))
-			}
-			return out
+		deployments: func(k poolKey) []*v1alpha1.ManagedDeployment {
+			return framework.ByIndex[*v1alpha1.ManagedDeployment](deployments, indexOffer, k.cacheKey())
 		},
 		updateStatus: func(ctx context.Context, k poolKey, o *v1alpha1.ComputeOffer) error {
 			return (&apiClient{clients}).updateOffer(ctx, k.Workspace, o)

@@ -168,11 +168,7 @@ func collectionSpec(o any) *gateInputs {
 // boundTo enqueues the deployments of a repository in the workspace of o.
 func (w eventHandlers) boundTo(o metav1.Object, repo string) {
 	for _, informer := range []cache.SharedIndexInformer{w.infras, w.ephemerals} {
-		objs, err := informer.GetIndexer().ByIndex(indexRepo, framework.WorkspaceOf(o)+"/"+repo)
-		if err != nil {
-			continue // unreachable: the index exists
-		}
-		for _, o := range objs {
+		for _, o := range framework.ByIndex[any](informer, indexRepo, framework.WorkspaceOf(o)+"/"+repo) {
 			w.enqueue(keyOfDeployment(deploymentOf(o)))
 		}
 	}

@@ -92,15 +92,11 @@ func contractOf(o *v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
 
 // ContractsOf implements Cache.
 func (i *informers) ContractsOf(owner types.UID) []*v1alpha1.ComputeContract {
-	objs, err := i.computeContracts.GetIndexer().ByIndex(indexOwner, string(owner))
-	if err != nil {
-		return nil // unreachable: the index exists
+	contracts := framework.ByIndex[*v1alpha1.ComputeContract](i.computeContracts, indexOwner, string(owner))
+	for n, cc := range contracts {
+		contracts[n] = contractOf(cc)
 	}
-	out := make([]*v1alpha1.ComputeContract, 0, len(objs))
-	for _, o := range objs {
-		out = append(out, contractOf(o.(*v1alpha1.ComputeContract)))
-	}
-	return out
+	return contracts
 }
 
 // Repo implements Cache.

@@ -62,11 +62,7 @@ func (i *informers) workspaces() []string {
 // only the objects that have a WorkspaceBound condition.
 func (w eventHandlers) workspace(ws string, is bindings.State) {
 	for _, informer := range []cache.SharedIndexInformer{w.infras, w.ephemerals, w.computeContracts} {
-		objs, err := informer.GetIndexer().ByIndex(cache.NamespaceIndex, ws)
-		if err != nil {
-			continue // unreachable: the index exists
-		}
-		for _, o := range objs {
+		for _, o := range framework.ByIndex[any](informer, cache.NamespaceIndex, ws) {
 			k, conditions := keyAndConditions(o)
 			if is == bindings.Gone || meta.FindStatusCondition(conditions, v1alpha1.ConditionWorkspaceBound) != nil {
 				w.enqueue(k)

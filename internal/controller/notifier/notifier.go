@@ -121,9 +121,8 @@ func (n *Notifier) workspace() *problem.Workspace {
 	w := problem.NewWorkspace()
 	for kind, informer := range n.kinds {
 		w.AddError(kind, informer.Err())
-		objects, _ := informer.GetIndexer().ByIndex(cache.NamespaceIndex, framework.DefaultWorkspace) // The index exists.
-		for _, obj := range objects {
-			w.Add(obj.(runtime.Object))
+		for _, obj := range framework.ByIndex[runtime.Object](informer, cache.NamespaceIndex, framework.DefaultWorkspace) {
+			w.Add(obj)
 		}
 	}
 	return w

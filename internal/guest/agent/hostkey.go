@@ -4,9 +4,6 @@ package agent
 
 import (
 	"bytes"
-	"crypto/ed25519"
-	"crypto/rand"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 )
 
 // hostKey returns the guest's permanent host key. It uses the provider's key if one is given, and
@@ -47,14 +45,9 @@ func hostKey(state string, given []byte) (ssh.Signer, error) {
 }
 
 func makeHostKey(path string) ([]byte, error) {
-	_, key, err := ed25519.GenerateKey(rand.Reader)
+	data, _, err := authorizedkey.Generate()
 	if err != nil {
 		return nil, err
 	}
-	block, err := ssh.MarshalPrivateKey(key, "")
-	if err != nil {
-		return nil, err
-	}
-	data := pem.EncodeToMemory(block)
 	return data, atomicfile.Write(path, data, 0o600)
 }

@@ -122,18 +122,10 @@ func newInstance(state string, c guest.Configuration, r record) (*instance, erro
 func (i *instance) saveConfiguration() error {
 	c := i.configuration
 	c.UserData = ""
-	data, err := json.Marshal(c)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(filepath.Join(i.dir, configurationFile), data, 0o600)
+	return atomicfile.WriteJSON(filepath.Join(i.dir, configurationFile), c, 0o600)
 }
 
 // save writes the instance's record to the disk.
 func (i *instance) save() error {
-	data, err := json.Marshal(i.record)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(filepath.Join(i.dir, recordFile), data, 0o600)
+	return atomicfile.WriteJSON(filepath.Join(i.dir, recordFile), i.record, 0o600)
 }

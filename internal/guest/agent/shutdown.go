@@ -4,7 +4,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"os"
 	"os/signal"
@@ -139,11 +138,7 @@ func (a *Agent) shutDown(ctx context.Context, how ShutdownKind) error {
 	if how != PoweredOff {
 		return nil
 	}
-	data, err := json.Marshal(result)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(filepath.Join(a.State, guest.EndFile), data, 0o644)
+	return atomicfile.WriteJSON(filepath.Join(a.State, guest.EndFile), result, 0o644)
 }
 
 // await waits until the function ok returns true, the timeout expires or ctx is canceled. It holds

@@ -106,10 +106,7 @@ func RecordResult(failed bool) error {
 	default: // an earlier configuration failed
 		final["errors"] = slices.Delete(messages, at, at+1)
 	}
-	if data, err = json.Marshal(status); err != nil {
-		return err
-	}
-	if err := atomicfile.Write(statusFile, data, 0o644); err != nil {
+	if err := atomicfile.WriteJSON(statusFile, status, 0o644); err != nil {
 		return err
 	}
 	link := filepath.Join(runDir, filepath.Base(resultFile))

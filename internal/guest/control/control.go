@@ -6,6 +6,7 @@
 package control
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -177,4 +178,15 @@ func Call(socket string, request Request, w io.Writer) error {
 	}
 	_, err = io.Copy(w, rest)
 	return err
+}
+
+// Phase asks the agent of this guest for its phase.
+func Phase() (guest.Phase, error) {
+	var reply bytes.Buffer
+	if err := Call(Socket, Request{Command: Status}, &reply); err != nil {
+		return "", err
+	}
+	var status guest.Status
+	err := json.Unmarshal(reply.Bytes(), &status)
+	return status.Phase, err
 }

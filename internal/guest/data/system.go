@@ -3,9 +3,7 @@
 package data
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"time"
@@ -52,13 +50,8 @@ func ThisGuest() System { return thisGuest{} }
 type thisGuest struct{}
 
 func (thisGuest) Configured() (bool, error) {
-	var reply bytes.Buffer
-	if err := control.Call(control.Socket, control.Request{Command: control.Status}, &reply); err != nil {
-		return false, err
-	}
-	var status guest.Status
-	err := json.Unmarshal(reply.Bytes(), &status)
-	return status.Phase != guest.Unconfigured, err
+	phase, err := control.Phase()
+	return err == nil && phase != guest.Unconfigured, err
 }
 
 func (thisGuest) Pause(ctx context.Context, limit time.Duration) (func() error, error) {

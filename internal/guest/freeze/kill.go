@@ -3,9 +3,7 @@
 package freeze
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"slices"
@@ -71,16 +69,6 @@ func abandonUserData() (bool, error) {
 	if !errors.Is(err, control.ErrRefused) {
 		return err == nil, err
 	}
-	running, err := userDataRuns()
-	return !running, err
-}
-
-func userDataRuns() (bool, error) {
-	var reply bytes.Buffer
-	if err := control.Call(control.Socket, control.Request{Command: control.Status}, &reply); err != nil {
-		return false, err
-	}
-	var status guest.Status
-	err := json.Unmarshal(reply.Bytes(), &status)
-	return status.Phase == guest.Running, err
+	phase, err := control.Phase()
+	return phase != guest.Running, err
 }

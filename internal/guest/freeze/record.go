@@ -50,11 +50,7 @@ func readRecord() (*record, error) {
 }
 
 func (r *record) save() error {
-	data, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(recordFile, data, 0o600)
+	return atomicfile.WriteJSON(recordFile, r, 0o600)
 }
 
 // operation holds the lock that serializes pauses and changes of the fence.

@@ -9,6 +9,9 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/control"
 )
 
 // unmanaged matches the control groups of the processes that user data and logins have started.
@@ -44,7 +47,7 @@ func Terminate(ctx context.Context, stopUnits func(context.Context) error) error
 
 // abandonRunningUserData is like abandonUserData for a guest without a fence, which the agent requires for a moment.
 func abandonRunningUserData(ctx context.Context) (bool, error) {
-	if running, err := userDataRuns(); !running || err != nil {
+	if phase, err := control.Phase(); phase != guest.Running || err != nil {
 		return err == nil, err
 	}
 	var abandoned bool

@@ -109,10 +109,7 @@ func (n *Network) change(edit func(*state)) error {
 	if reflect.DeepEqual(n.state, n.saved) {
 		return nil
 	}
-	data, err := json.Marshal(n.state)
-	if err == nil {
-		err = atomicfile.Write(n.File, data, 0o600)
-	}
+	err := atomicfile.WriteJSON(n.File, n.state, 0o600)
 	if err == nil {
 		n.saved = n.state
 	}

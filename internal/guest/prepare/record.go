@@ -56,11 +56,7 @@ func readRecord() (*record, error) {
 }
 
 func (r *record) save() error {
-	data, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(recordFile, data, 0o600)
+	return atomicfile.WriteJSON(recordFile, r, 0o600)
 }
 
 // tryLock returns nil if another process has the lock. Closing the file releases the lock.

@@ -25,11 +25,7 @@ func StoreSecrets(secrets map[string][]byte) error {
 	if err != nil || r.State != guest.Preparing {
 		return err
 	}
-	data, err := json.Marshal(secrets)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(secretsFile, data, 0o600)
+	return atomicfile.WriteJSON(secretsFile, secrets, 0o600)
 }
 
 // exposeSecrets writes the stored Secret to secretsDir, and returns it. It returns nil if there is none.

@@ -18,15 +18,15 @@ import (
 	"syscall"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/internal/provider/machine"
 	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
-	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Name is the name that ManagedDeployments and ComputeOffers use to select this provider.
-const Name = v1alpha1.ProviderContainer
+const Name = providerinfo.Container
 
 // ReasonSharedKernel is the reason of the provider's warning.
 const ReasonSharedKernel = "SharedKernel"

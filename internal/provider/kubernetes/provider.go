@@ -14,11 +14,12 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Name is the name that ManagedDeployments and ComputeOffers use to select this provider.
-const Name = "kubernetes"
+const Name = providerinfo.Kubernetes
 
 // AnyTenant matches every account in Config.Tenants.
 const AnyTenant = "*"

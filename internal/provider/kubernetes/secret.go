@@ -2,10 +2,7 @@ package kubernetes
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -77,19 +75,11 @@ func (o *operation) ensureSecret(ctx context.Context, existing *metav1.PartialOb
 }
 
 func newHostKey() (private []byte, public string, err error) {
-	_, key, err := ed25519.GenerateKey(rand.Reader)
+	private, publicKey, err := authorizedkey.Generate()
 	if err != nil {
 		return nil, "", err
 	}
-	block, err := ssh.MarshalPrivateKey(key, "")
-	if err != nil {
-		return nil, "", err
-	}
-	publicKey, err := ssh.NewPublicKey(key.Public())
-	if err != nil {
-		return nil, "", err
-	}
-	return pem.EncodeToMemory(block), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(publicKey))), nil
+	return private, strings.TrimSpace(string(ssh.MarshalAuthorizedKey(publicKey))), nil
 }
 
 // checkSecrets verifies that the tenant may use the Secrets that the plan refers to. A missing

@@ -3,5 +3,7 @@
 // to virtual machines, and package machinehost has what the provider shares with containers.
 package qemu
 
+import "socialweb.computer/infra-apiserver/internal/model/providerinfo"
+
 // Name is the name that ManagedDeployments and ComputeOffers use to select this provider.
-const Name = "qemu"
+const Name = providerinfo.QEMU

@@ -14,11 +14,7 @@ import (
 
 // writeJSON writes a file atomically, even if the host loses power.
 func writeJSON(path string, value any) error {
-	content, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(path, content, 0o600)
+	return atomicfile.WriteJSON(path, value, 0o600)
 }
 
 // readJSON decodes a file into value. It returns false if the file does not exist.

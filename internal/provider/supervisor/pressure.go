@@ -113,9 +113,7 @@ func (p *Provider) MemoryWarning() *provider.Problem {
 		if h.Count = count; count > 0 {
 			h.At = now
 		}
-		if encoded, err := json.Marshal(h); err == nil {
-			_ = atomicfile.Write(path, encoded, 0o600) // The next call tries again.
-		}
+		_ = atomicfile.WriteJSON(path, h, 0o600) // The next call tries again.
 	}
 	if now.Sub(h.At) >= memoryWarningTime {
 		return nil

@@ -9,7 +9,6 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore"
 	"socialweb.computer/infra-apiserver/internal/util/fairqueue"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -100,22 +99,10 @@ func (m *Manager) workCollection(ctx context.Context, k collectionKey) {
 	defer cancel()
 	logger := klog.FromContext(ctx).WithValues(k.kind.user, klog.KRef(k.workspace, k.name))
 	requeueAfter, err := m.reconcileCollection(klog.NewContext(ctx, logger), k)
-	switch {
-	case err != nil:
-		if ctx.Err() == nil {
-			logger.Info("Failed to reconcile collection, retrying", "err", err)
-		}
-		if wait := atproto.RetryAfter(err); wait > 0 {
-			m.collectionQueue.AddAfter(k, wait)
-		} else {
-			m.collectionQueue.AddRateLimited(k)
-		}
-	case requeueAfter > 0:
-		m.collectionQueue.Forget(k)
-		m.collectionQueue.AddAfter(k, requeueAfter)
-	default:
-		m.collectionQueue.Forget(k)
+	if err != nil && ctx.Err() == nil {
+		logger.Info("Failed to reconcile collection, retrying", "err", err)
 	}
+	requeue(m.collectionQueue, k, requeueAfter, err)
 }
 
 // reconcileCollection updates a collection's finalizer and status, or handles its deletion.

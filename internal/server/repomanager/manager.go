@@ -180,21 +180,24 @@ func (m *Manager) work(ctx context.Context, k key) {
 	defer cancel()
 	logger := klog.FromContext(ctx).WithValues("atprotorepo", klog.KRef(k.workspace, k.name))
 	requeueAfter, err := m.reconcile(klog.NewContext(ctx, logger), k)
-	switch {
+	if err != nil && ctx.Err() == nil {
+		logger.Info("Failed to reconcile AtprotoRepo, retrying", "err", err)
+	}
+	requeue(m.queue, k, requeueAfter, err)
+}
+
+// requeue schedules the next reconciliation of a key, according to the result of the last one.
+func requeue[K comparable](queue workqueue.TypedRateLimitingInterface[K], k K, after time.Duration, err error) {
+	switch wait := atproto.RetryAfter(err); {
+	case wait > 0:
+		queue.AddAfter(k, wait)
 	case err != nil:
-		if ctx.Err() == nil {
-			logger.Info("Failed to reconcile AtprotoRepo, retrying", "err", err)
-		}
-		if wait := atproto.RetryAfter(err); wait > 0 {
-			m.queue.AddAfter(k, wait)
-		} else {
-			m.queue.AddRateLimited(k)
-		}
-	case requeueAfter > 0:
-		m.queue.Forget(k)
-		m.queue.AddAfter(k, requeueAfter)
+		queue.AddRateLimited(k)
+	case after > 0:
+		queue.Forget(k)
+		queue.AddAfter(k, after)
 	default:
-		m.queue.Forget(k)
+		queue.Forget(k)
 	}
 }
 

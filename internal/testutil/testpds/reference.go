@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
@@ -274,20 +275,11 @@ func waitHealthy(base string) error {
 
 // referencePath finds test/pds by searching upwards from the test's directory.
 func referencePath() (string, error) {
-	dir, err := os.Getwd()
+	root, err := testkubectl.ModuleRoot()
 	if err != nil {
 		return "", err
 	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			return filepath.Join(dir, filepath.FromSlash(referenceDir)), nil
-		}
-		up := filepath.Dir(dir)
-		if up == dir {
-			return "", fmt.Errorf("no go.mod above the test's directory: can't find %s", referenceDir)
-		}
-		dir = up
-	}
+	return filepath.Join(root, filepath.FromSlash(referenceDir)), nil
 }
 
 // process is the child process of the reference PDS. The run method reaps it.

@@ -183,7 +183,7 @@ func hangUp(w http.ResponseWriter) {
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
-	reset(c)
+	Reset(c)
 }
 
 // refuse responds with an XRPC error.

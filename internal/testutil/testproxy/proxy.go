@@ -181,7 +181,7 @@ func (p *Proxy) stopLocked() {
 	}
 	p.connMu.Lock()
 	for c := range p.conns {
-		reset(c)
+		Reset(c)
 	}
 	p.connMu.Unlock()
 	_ = p.server.Close() // the tests notice any failure
@@ -208,8 +208,8 @@ func (p *Proxy) release(c net.Conn) {
 	delete(p.conns, c)
 }
 
-// reset closes a connection with RST, so that the peer notices at once.
-func reset(c net.Conn) {
+// Reset closes a connection with RST, so that the peer notices at once.
+func Reset(c net.Conn) {
 	if t, ok := c.(*net.TCPConn); ok {
 		_ = t.SetLinger(0)
 	}

@@ -3,6 +3,7 @@
 package atomicfile
 
 import (
+	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
@@ -16,6 +17,15 @@ func Write(path string, content []byte, mode os.FileMode) error {
 		return err
 	}
 	return Sync(filepath.Dir(path))
+}
+
+// WriteJSON is like Write, but encodes a value as JSON.
+func WriteJSON(path string, value any, mode os.FileMode) error {
+	content, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return Write(path, content, mode)
 }
 
 // WriteUnsynced is like Write, but does not wait for the disk. After a power loss, the file can be empty.

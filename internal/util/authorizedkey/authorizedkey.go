@@ -1,4 +1,5 @@
-// Package authorizedkey formats and parses the authorized_keys line with which a guest trusts its requester.
+// Package authorizedkey formats and parses the authorized_keys line with which a guest trusts its requester,
+// and creates SSH keys.
 package authorizedkey
 
 import "regexp"

@@ -1,6 +1,10 @@
 package printable
 
-import "strings"
+import (
+	"errors"
+	"io/fs"
+	"strings"
+)
 
 // These are the limits of Value and Message, in bytes.
 const maxValue, maxMessage = 80, 1000
@@ -28,3 +32,21 @@ func Value(s string) string { return Truncate(s, maxValue) }
 
 // Message returns the excerpt of s that fits into a condition or a line of a report.
 func Message(s string) string { return Excerpt(s, maxMessage) }
+
+// WithoutPassword removes any credentials from a URL so that the URL can be printed. It also
+// accepts a malformed URL.
+func WithoutPassword(value string) string {
+	if at := strings.LastIndex(value, "@"); at >= 0 {
+		return "…" + value[at:]
+	}
+	return value
+}
+
+// WithoutPath returns the cause of a file error, for a message that already names the file.
+func WithoutPath(err error) error {
+	var failed *fs.PathError
+	if errors.As(err, &failed) {
+		return failed.Err
+	}
+	return err
+}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"sync"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
 
 // Balancer listens on the Service's address. Like kube-proxy, it forwards each new connection to
@@ -60,7 +62,7 @@ func (b *Balancer) close() {
 	b.mu.Lock()
 	b.order = nil
 	for c := range b.conns {
-		reset(c)
+		testproxy.Reset(c)
 	}
 	b.mu.Unlock()
 	b.wg.Wait()
@@ -94,12 +96,12 @@ func (b *Balancer) pick() string {
 func (b *Balancer) serve(down net.Conn) {
 	addr := b.pick()
 	if addr == "" {
-		reset(down)
+		testproxy.Reset(down)
 		return
 	}
 	up, err := net.Dial("tcp4", addr)
 	if err != nil {
-		reset(down)
+		testproxy.Reset(down)
 		return
 	}
 	b.track(up, down)
@@ -116,7 +118,7 @@ func (b *Balancer) track(conns ...net.Conn) {
 	for _, c := range conns {
 		b.conns[c] = struct{}{}
 		if b.order == nil { // The balancer was closed while this connection was being set up.
-			reset(c)
+			testproxy.Reset(c)
 		}
 	}
 }
@@ -134,18 +136,11 @@ func (b *Balancer) forget(conns ...net.Conn) {
 // reset.
 func forward(to, from net.Conn) {
 	if _, err := io.Copy(to, from); err != nil {
-		reset(to)
-		reset(from)
+		testproxy.Reset(to)
+		testproxy.Reset(from)
 		return
 	}
 	if t, ok := to.(*net.TCPConn); ok {
 		_ = t.CloseWrite() // The peer may have disconnected already.
 	}
-}
-
-func reset(c net.Conn) {
-	if t, ok := c.(*net.TCPConn); ok {
-		_ = t.SetLinger(0)
-	}
-	_ = c.Close()
 }
