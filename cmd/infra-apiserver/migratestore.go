@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
@@ -63,7 +64,7 @@ func migrateStore(ctx context.Context, m *apiserver.StoreMigration, dataDir stri
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, lock.Release()) }()
-	etcd, err := installation.StartEtcd(ctx, filepath.Join(dataDir, "etcd"))
+	etcd, err := localserver.StartEtcd(ctx, filepath.Join(dataDir, "etcd"))
 	if err != nil {
 		return 0, err
 	}

@@ -28,7 +28,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
@@ -173,7 +173,7 @@ func TestVirtualWorkspace(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	etcd, err := installation.StartEtcd(ctx, t.TempDir())
+	etcd, err := localserver.StartEtcd(ctx, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -26,16 +28,31 @@ type child struct {
 
 // startChild starts a program, and returns its URL when it is ready. Its exit ends the run.
 func (e *environment) startChild(ctx context.Context, c child) (string, error) {
+	stop, err := e.launch(ctx, c)
+	e.cleanups = append(e.cleanups, func() error {
+		stop()
+		return nil
+	})
+	return c.client.Host, err
+}
+
+// launch starts a program, and waits until it is ready. Its exit ends the run, unless stop has caused
+// it. Call stop even after an error.
+func (e *environment) launch(ctx context.Context, c child) (stop func(), err error) {
 	log := e.newLog(c.name)
 	process, err := e.spawner.Start(c.name, log, e.programs[c.name], c.args)
 	if err != nil {
-		return "", err
+		return func() {}, err
 	}
+	var stopped atomic.Bool
 	go func() {
 		<-process.Done()
-		e.fail(fmt.Errorf("%s has exited (%w). This is the end of %s:\n%s", c.name, process.ExitError(), log, process.Tail(5)))
+		if !stopped.Load() {
+			e.fail(fmt.Errorf("%s has exited (%w). This is the end of %s:\n%s", c.name, process.ExitError(), log, process.Tail(5)))
+		}
 	}()
-	e.cleanups = append(e.cleanups, func() error {
+	stop = func() {
+		stopped.Store(true)
 		if c.graceful {
 			process.Signal(syscall.SIGTERM)
 			select {
@@ -44,13 +61,12 @@ func (e *environment) startChild(ctx context.Context, c child) (string, error) {
 			}
 		}
 		process.Kill()
-		return nil
-	})
+	}
 	client, err := rest.HTTPClientFor(c.client)
 	if err != nil {
-		return "", err
+		return stop, err
 	}
-	return c.client.Host, process.Await(ctx, func(ctx context.Context) error {
+	return stop, process.Await(ctx, func(ctx context.Context) error {
 		_, err := testhttp.GetOK(ctx, client, c.client.Host+c.path)
 		return err
 	})
@@ -75,7 +91,22 @@ func (e *environment) startServer(ctx context.Context) (string, error) {
 	return e.startChild(ctx, child{name: "infra-apiserver", args: slices.Concat(args, e.serverFlags), client: e.server, path: "/readyz", graceful: true})
 }
 
-func (e *environment) startController(ctx context.Context) (string, error) {
+func (e *environment) startController(ctx context.Context) (_ string, err error) {
+	e.tenants = []string{e.owner().DID}
+	if e.kind == kindKCP {
+		if e.tenants, err = e.listTenants(ctx); err != nil {
+			return "", err
+		}
+	}
+	e.cleanups = append(e.cleanups, func() error {
+		e.stopController()
+		return nil
+	})
+	return "requests and hosts guests", e.launchController(ctx)
+}
+
+// launchController starts a controller that runs guests for e.tenants.
+func (e *environment) launchController(ctx context.Context) (err error) {
 	health := e.address(controllerPort).String()
 	args := []string{
 		"--kubeconfig=" + e.kubeconfig("infra-controller"),
@@ -89,9 +120,9 @@ func (e *environment) startController(ctx context.Context) (string, error) {
 		"--host-name=dev",
 		"--guest-agent=" + e.programs["infra-guest"],
 		"--local-guests-dir=" + e.file("guests"),
-		"--local-guests-for=" + e.owner().DID,
+		"--local-guests-for=" + strings.Join(e.tenants, ","),
 	}
 	client := &rest.Config{Host: "http://" + health}
-	_, err := e.startChild(ctx, child{name: "infra-controller", args: slices.Concat(args, e.controllerFlags), client: client, path: "/readyz", graceful: true})
-	return "requests and hosts guests", err
+	e.stopController, err = e.launch(ctx, child{name: "infra-controller", args: slices.Concat(args, e.controllerFlags), client: client, path: "/readyz", graceful: true})
+	return err
 }

@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // kindFile marks a data directory, because one control plane cannot use the data of another.
@@ -43,7 +44,7 @@ func (o *options) claimDataDir() (*installation.Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := installation.WritePrivate(o.file(kindFile), []byte(o.kind)); err != nil {
+	if err := atomicfile.WritePrivate(o.file(kindFile), []byte(o.kind)); err != nil {
 		return nil, errors.Join(err, lock.Release())
 	}
 	return lock, nil
@@ -56,7 +57,7 @@ func (o *options) prepareFiles() error {
 			return err
 		}
 	}
-	if err := installation.WritePrivate(o.file(portFile), fmt.Appendln(nil, o.port)); err != nil {
+	if err := atomicfile.WritePrivate(o.file(portFile), fmt.Appendln(nil, o.port)); err != nil {
 		return err
 	}
 	return o.ensureCertificates()
@@ -80,7 +81,7 @@ func (o *options) ensureCertificates() error {
 		return err
 	}
 	for name, content := range files {
-		if err := installation.WritePrivate(o.pem(name), content); err != nil {
+		if err := atomicfile.WritePrivate(o.pem(name), content); err != nil {
 			return err
 		}
 	}

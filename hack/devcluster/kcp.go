@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
@@ -19,6 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/setup"
 	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
@@ -31,7 +35,7 @@ const kcpExamples = "artifacts/kcp/examples"
 type kcp struct{ *environment }
 
 func (k kcp) steps() []step {
-	return []step{{"kcp", k.start}, {"APIExport", k.export}, {"infra-apiserver", k.startServer}, {"APIBinding", k.bind}}
+	return []step{{"kcp", k.start}, {"APIExport", k.export}, {"infra-apiserver", k.startServer}}
 }
 
 // in returns the configuration of kcp's administrator in a workspace.
@@ -131,6 +135,9 @@ func (k kcp) export(ctx context.Context) (string, error) {
 
 // bind creates the user's workspace, and waits until kcp forwards its requests.
 func (k kcp) bind(ctx context.Context) (string, error) {
+	if err := k.awaitDeletion(ctx); err != nil {
+		return "", err
+	}
 	if err := ensurePhase(ctx, k.in(rootWorkspace), kcpExamples, "workspace.yaml", "Ready"); err != nil {
 		return "", err
 	}
@@ -148,6 +155,33 @@ func (k kcp) bind(ctx context.Context) (string, error) {
 		_, err := tenant.SocialwebV1alpha1().AtprotoRepos().List(ctx, metav1.ListOptions{})
 		return err
 	})
+}
+
+// awaitDeletion waits for as long as the user's workspace is being deleted. It has no timeout, because
+// the command that ends such a wait requires the running server.
+func (k kcp) awaitDeletion(ctx context.Context) error {
+	root, err := dynamic.NewForConfig(k.in(rootWorkspace))
+	if err != nil {
+		return err
+	}
+	workspaces := root.Resource(schema.GroupVersionResource{Group: "tenancy.kcp.io", Version: "v1alpha1", Resource: "workspaces"})
+	_, name, _ := strings.Cut(tenantWorkspace, ":")
+	for announced := false; ; announced = true {
+		workspace, err := workspaces.Get(ctx, name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) || err == nil && workspace.GetDeletionTimestamp() == nil {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if !announced {
+			fmt.Printf("The workspace %s is being deleted, and is created again afterwards. If that takes long, this command names the cause:\n"+
+				"  bin/infra-apiserver kcp workspaces --kubeconfig %s\n", tenantWorkspace, k.kubeconfig("infra-controller"))
+		}
+		if err := sleep.For(ctx, time.Second); err != nil {
+			return err
+		}
+	}
 }
 
 // ensurePhase creates the cluster-scoped object in a manifest unless it exists, and waits until its status has a phase.
@@ -171,7 +205,7 @@ func ensurePhase(ctx context.Context, admin *rest.Config, dir, name, phase strin
 			return err
 		}
 		if got, _, _ := unstructured.NestedString(o.Object, "status", "phase"); got != phase {
-			return fmt.Errorf("%s %s is not %s: %v", o.GetKind(), o.GetName(), phase, o.Object["status"])
+			return fmt.Errorf("%s %s has the phase %q instead of %s: see kcp's log", o.GetKind(), o.GetName(), got, phase)
 		}
 		return nil
 	})

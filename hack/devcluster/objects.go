@@ -15,9 +15,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/manifest"
 )
 
@@ -82,7 +82,7 @@ func (o *options) writeAccountKubeconfig(ctx context.Context, admin *rest.Config
 	}
 	c := rest.AnonymousClientConfig(admin)
 	c.BearerTokenFile = o.kubeconfig(account) + ".token"
-	if err := installation.WritePrivate(c.BearerTokenFile, []byte(answer.Status.Token)); err != nil {
+	if err := atomicfile.WritePrivate(c.BearerTokenFile, []byte(answer.Status.Token)); err != nil {
 		return err
 	}
 	return testplane.WriteKubeconfig(o.kubeconfig(account), c)

@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/internal/testutil/testchild"
 	"socialweb.computer/infra-apiserver/internal/testutil/testplane"
 )
@@ -28,7 +29,7 @@ type environment struct {
 	// cleanups undo the steps, and run in reverse order.
 	cleanups []func() error
 
-	etcd *installation.Etcd
+	etcd *localserver.Etcd
 	pds  *devpds.Server
 	// The control plane's first step sets the remaining fields. user is the administrator whose kubeconfig is printed,
 	// and operator is the administrator of the server's own workspace. In a cluster, they are the same.
@@ -36,6 +37,10 @@ type environment struct {
 	// server connects directly to infra-apiserver.
 	server                       *rest.Config
 	serverFlags, controllerFlags []string
+
+	// tenants lists the accounts for which the running controller hosts guests, and stopController stops it.
+	tenants        []string
+	stopController func()
 }
 
 // step is one line of the output. Its function returns a detail for that line.
@@ -45,12 +50,14 @@ type step struct {
 }
 
 func (e *environment) steps() []step {
-	plane := cluster{e}.steps()
+	controller := step{"infra-controller", e.startController}
+	plane := append(cluster{e}.steps(), controller)
 	if e.kind == kindKCP {
-		plane = kcp{e}.steps()
+		// The controller precedes the user's workspace, whose deletion it may have to finish.
+		plane = append(kcp{e}.steps(), controller, step{"APIBinding", kcp{e}.bind})
 	}
 	first := []step{{"etcd", e.startEtcd}, {"PDS", e.startPDS}}
-	last := []step{{"AtprotoRepo " + installation.RepoName, e.connectAccount}, {"infra-controller", e.startController}, {"guests", e.offerGuests}}
+	last := []step{{"AtprotoRepo " + installation.RepoName, e.connectAccount}, {"guests", e.offerGuests}}
 	return slices.Concat(first, plane, last)
 }
 
@@ -110,12 +117,15 @@ func (e *environment) serve(ctx context.Context) error {
 		return err
 	}
 	progress.Done("kubectl --kubeconfig " + kubeconfig + " get infras")
+	if e.kind == kindKCP {
+		return e.admitTenants(ctx)
+	}
 	<-ctx.Done()
 	return nil
 }
 
 func (e *environment) startEtcd(ctx context.Context) (_ string, err error) {
-	e.etcd, err = installation.StartEtcd(ctx, e.file("etcd"))
+	e.etcd, err = localserver.StartEtcd(ctx, e.file("etcd"))
 	e.cleanups = append(e.cleanups, e.etcd.Close)
 	return e.etcd.Endpoint(), err
 }

@@ -54,7 +54,7 @@ var differences = []struct {
 		erase(e.Request.Header, "Cookie", `(^|; )__Host-infra=.*`)
 		erase(e.Response.Header, "Set-Cookie", `^__Host-infra=.*`)
 	}},
-	{"A cookie loses its `Domain` attribute, so it applies only to the route's name.", func(e *exchange) {
+	{"A cookie loses its `Domain` attribute, so it applies only to the route's name, unless you [list that domain](#single-sign-on).", func(e *exchange) {
 		erase(e.Response.Header, "Set-Cookie", `(?i); ?domain=[^;]*`)
 	}},
 	{"`X-Forwarded-For` also lists the proxy, and `X-Real-IP` is the visitor's address. `Forwarded` and forwarding headers with underscores are removed, because a visitor can forge them.", func(e *exchange) {

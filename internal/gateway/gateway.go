@@ -5,6 +5,29 @@
 //
 // The gateway only reads the API, except to request SSH certificates, so every replica can run one. It
 // serves the default workspace.
+//
+// # Buffers
+//
+// [Limits].BufferMiB is the budget for blocked transfers, which package proxy enforces. Charges may take three
+// quarters of it, and the rest covers the overhead of the buffers. These are the charges:
+//
+//   - A response that waits for a slow visitor counts as one SSH window, which is 2 MiB. Over HTTP/2, it counts at
+//     most as its remaining length, and a short response without a length counts as 128 KiB.
+//   - A blocked HTTP/2 connection adds 256 KiB.
+//   - Over HTTP/2, an upload that waits counts as at most its window, and a request that waits for a slot counts as
+//     16 KiB plus its headers.
+//
+// If the charges exceed their part of the budget, or if more than 4,096 transfers are blocked, the gateway resets the
+// largest transfer of the connection that uses most. Among equals, it resets the one that has waited longest.
+//
+// Each direction of an HTTP/2 connection has a share, which is an eighth of the budget. The window of an upload is a
+// 128th of that share, but at least 64 KiB and at most 1 MiB. The connection's window is 128 times as large, so an
+// upload that waits never blocks another. A single upload sends one window in each round trip.
+//
+// An HTTP/2 request needs a slot of its connection before it is forwarded, and each slot stands for one SSH window. A
+// connection always gets six slots. It gets more while its slots fit into its share, and the slots of all
+// connections fit into half of what charges may take. A download that has been paused for two seconds does not count
+// toward the six while the slots of all connections fit into three quarters of what charges may take.
 package gateway
 
 import (
@@ -55,6 +78,8 @@ type Config struct {
 	Server, Contracts *rest.Config
 	// TrustedProxies lists the IP addresses and CIDR ranges whose X-Forwarded-* headers are accepted.
 	TrustedProxies []string
+	// CookieDomains lists the domains for which services may set cookies.
+	CookieDomains []string
 	// AllowPrivate allows guests at loopback, link-local and private addresses.
 	AllowPrivate bool
 	// Limits defaults to DefaultLimits.
@@ -78,6 +103,8 @@ type Gateway struct {
 	ports     *tcpports.Ports
 	login     loginFunc
 	clock     clock.PassiveClock
+	// cookieDomains is Config.CookieDomains.
+	cookieDomains proxy.CookieDomains
 	// Tests replace these durations.
 	loginTimeout, turnLength, holdTimeout, drainTimeout, settleTime, quietTime time.Duration
 	// logins owns the goroutines of the SSH connections and of the probes.
@@ -98,6 +125,10 @@ func New(c Config) (*Gateway, error) {
 	if err != nil {
 		return nil, err
 	}
+	cookieDomains, err := proxy.ParseCookieDomains(c.CookieDomains)
+	if err != nil {
+		return nil, err
+	}
 	server, serverErr := framework.NewClients(c.Server, false)
 	contracts, err := framework.NewClients(cmp.Or(c.Contracts, c.Server), false)
 	if err := errors.Join(serverErr, err); err != nil {
@@ -110,7 +141,7 @@ func New(c Config) (*Gateway, error) {
 	}
 	login := guestlogin.Login{Contracts: contracts, Dialer: pdsnet.NewDialer(c.AllowPrivate)}
 	g, err := newGateway(deploymentSource, contractSource, login.Dial, trusted, cmp.Or(c.Limits, DefaultLimits()))
-	g.public, g.ports = c.Public, cmp.Or(c.Ports, g.ports)
+	g.public, g.ports, g.cookieDomains = c.Public, cmp.Or(c.Ports, g.ports), cookieDomains
 	return g, err
 }
 

@@ -67,7 +67,7 @@ func (g *Gateway) newGuest(ctx context.Context, contract *v1alpha1.ComputeContra
 func (g *guest) site(host string) *site {
 	if g.sites[host] == nil {
 		p := proxy.New(g.dial, g.gateway.trusted)
-		p.StallTimeout = g.gateway.limits.StallTimeout
+		p.StallTimeout, p.CookieDomains = g.gateway.limits.StallTimeout, g.gateway.cookieDomains
 		g.sites[host] = &site{proxy: p, turns: make(chan struct{}, g.gateway.limits.RouteConcurrency)}
 	}
 	return g.sites[host]

@@ -28,12 +28,14 @@ type Options struct {
 	Listen string
 	// TrustedProxies lists IP addresses and CIDR ranges.
 	TrustedProxies []string
+	// CookieDomains lists the domains for which services may set cookies.
+	CookieDomains []string
 	// Limits has its own flags and validation.
 	Limits Limits
 }
 
-// Validate returns all errors in the options. The arguments name the two settings.
-func (o Options) Validate(listen, trusted string) error {
+// Validate returns all errors in the options. The arguments name the three settings.
+func (o Options) Validate(listen, trusted, cookieDomains string) error {
 	var errs []error
 	_, port, _ := net.SplitHostPort(o.Listen) // the port is empty after an error
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil && o.Listen != "" {
@@ -42,8 +44,15 @@ func (o Options) Validate(listen, trusted string) error {
 	if _, err := proxy.ParseTrusted(o.TrustedProxies); err != nil {
 		errs = append(errs, fmt.Errorf("%s %w", trusted, err))
 	}
+	if _, err := proxy.ParseCookieDomains(o.CookieDomains); err != nil {
+		errs = append(errs, fmt.Errorf("%s %w", cookieDomains, err))
+	}
 	return errors.Join(errs...)
 }
+
+// CookieDomainsHelp describes the flag --gateway-cookie-domains.
+const CookieDomainsHelp = "Domains, such as apps.example.net, for which services may set cookies, as a single sign-on requires. " +
+	"Every guest with a name below such a domain, and its host, can read and forge those logins. By default, a cookie applies only to its route's name."
 
 // Listen opens the gateway's port. An error names the given setting.
 func Listen(ctx context.Context, address, setting string) (net.Listener, error) {

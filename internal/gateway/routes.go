@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
 	"socialweb.computer/infra-apiserver/internal/gateway/tcpports"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
@@ -64,15 +65,10 @@ func namesOf(o any) (names []string, _ error) {
 	return names, nil
 }
 
-func lookup(informer cache.SharedIndexInformer, name string) []any {
-	found, _ := informer.GetIndexer().ByIndex(indexName, name) // the index exists
-	return found
-}
-
 // find returns the route that had a host first. It returns errConflict if the order is unknown.
 func (r routes) find(host string) (*lifecycle.Deployment, *v1alpha1.Route, *proxy.Error) {
 	var found []*lifecycle.Deployment
-	for _, o := range append(lookup(r.infras, host), lookup(r.ephemeral, host)...) {
+	for _, o := range append(framework.ByIndex[any](r.infras, indexName, host), framework.ByIndex[any](r.ephemeral, indexName, host)...) {
 		found = append(found, deploymentOf(o))
 	}
 	byAge := func(a, b *lifecycle.Deployment) int {
@@ -128,11 +124,8 @@ func (r routes) guestFor(host string) *v1alpha1.ComputeContract {
 }
 
 // named returns the ComputeContracts that have a name.
-func (r routes) named(name string) (found []*v1alpha1.ComputeContract) {
-	for _, o := range lookup(r.contracts, name) {
-		found = append(found, o.(*v1alpha1.ComputeContract))
-	}
-	return found
+func (r routes) named(name string) []*v1alpha1.ComputeContract {
+	return framework.ByIndex[*v1alpha1.ComputeContract](r.contracts, indexName, name)
 }
 
 // hosts returns the hosts of all routes, without the keys of TCP routes. It can repeat a host.
@@ -149,7 +142,7 @@ func (r routes) claims() (claims []tcpports.Claim) {
 	seen := map[any]bool{}
 	for _, informer := range []cache.SharedIndexInformer{r.infras, r.ephemeral} {
 		for _, name := range informer.GetIndexer().ListIndexFuncValues(indexName) { // Most deployments have no route.
-			for _, o := range lookup(informer, name) {
+			for _, o := range framework.ByIndex[any](informer, indexName, name) {
 				if !seen[o] {
 					seen[o] = true
 					claims = append(claims, claimsOf(deploymentOf(o))...)

@@ -18,6 +18,8 @@ type Gateway struct {
 	Listener net.Listener
 	// TrustedProxies lists the IP addresses and CIDR ranges whose X-Forwarded-* headers are accepted.
 	TrustedProxies []string
+	// CookieDomains lists the domains for which services may set cookies.
+	CookieDomains []string
 	// Limits defaults to gateway.DefaultLimits.
 	Limits gateway.Limits
 	// Ports opens the ports of TCP routes. It is required.
@@ -53,7 +55,8 @@ func startGateway(ctx context.Context, running *runGroup, server *rest.Config, c
 		})
 	}
 	g, err := gateway.New(gateway.Config{
-		Public: public, Server: server, TrustedProxies: c.Gateway.TrustedProxies, Limits: c.Gateway.Limits, Ports: c.Gateway.Ports,
+		Public: public, Server: server, TrustedProxies: c.Gateway.TrustedProxies, CookieDomains: c.Gateway.CookieDomains,
+		Limits: c.Gateway.Limits, Ports: c.Gateway.Ports,
 		AllowPrivate: c.Controllers.Network.AllowPrivate || rules != nil && rules.AllowPrivate,
 	})
 	if err != nil {

@@ -24,8 +24,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/internal/installation/secretfiles"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // DefaultPort is the API server's default port.
@@ -53,7 +55,7 @@ type Installation struct {
 	config   Config
 	lock     *Lock
 	listener net.Listener
-	etcd     *Etcd // nil with a database
+	etcd     *localserver.Etcd // nil with a database
 	secrets  *secretfiles.Store
 }
 
@@ -82,7 +84,7 @@ func (in *Installation) StartStore(ctx context.Context) error {
 		return c.Steps.Do(ctx, "database", func(ctx context.Context) (string, error) {
 			err := pgetcd.Check(ctx, pgetcd.Config{Database: c.Database})
 			if err == nil {
-				_ = WritePrivate(filepath.Join(c.DataDir, DatabaseMarker), nil) // a full disk must not prevent the start
+				_ = atomicfile.WritePrivate(filepath.Join(c.DataDir, DatabaseMarker), nil) // a full disk must not prevent the start
 			}
 			return pgetcd.Location(c.Database), err
 		})
@@ -91,7 +93,7 @@ func (in *Installation) StartStore(ctx context.Context) error {
 		return err
 	}
 	return c.Steps.Do(ctx, "etcd", func(ctx context.Context) (endpoint string, err error) {
-		in.etcd, err = StartEtcd(ctx, filepath.Join(c.DataDir, "etcd"))
+		in.etcd, err = localserver.StartEtcd(ctx, filepath.Join(c.DataDir, "etcd"))
 		return in.etcd.Endpoint(), err
 	})
 }

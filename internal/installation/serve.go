@@ -10,6 +10,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/controller/manager"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	infraserver "socialweb.computer/infra-apiserver/pkg/apiserver"
 )
@@ -70,12 +71,12 @@ type Info struct {
 func (in *Installation) Serve(ctx context.Context, c Components) (err error) {
 	dir, steps := in.config.DataDir, in.config.Steps
 	info := Info{Server: "https://" + in.listener.Addr().String(), Kubeconfig: filepath.Join(dir, "admin.kubeconfig"), Etcd: in.etcd.Endpoint()}
-	var pki PKI
+	var pki localserver.PKI
 	if err := steps.Do(ctx, "certificates", func(context.Context) (_ string, err error) {
-		if pki, err = EnsurePKI(filepath.Join(dir, "pki")); err != nil {
+		if pki, err = localserver.EnsurePKI(filepath.Join(dir, "pki")); err != nil {
 			return "", err
 		}
-		return info.Kubeconfig, WriteKubeconfig(info.Kubeconfig, info.Server, pki)
+		return info.Kubeconfig, localserver.WriteKubeconfig(info.Kubeconfig, info.Server, pki)
 	}); err != nil {
 		return err
 	}

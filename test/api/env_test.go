@@ -55,13 +55,10 @@ func newProxy(t *testing.T, a *account) *testproxy.Proxy {
 	return p
 }
 
-// withoutEvents gives an AtprotoRepo an event source that never connects. After the repository is
-// ready, the server therefore reads from the PDS only to serve a request. An event source that
-// connects and then stalls would not work here. A new connection makes the server reread the whole
-// repository for several seconds.
-func withoutEvents(r *v1alpha1.AtprotoRepo) {
-	r.Spec.EventSource, r.Spec.JetstreamURL = v1alpha1.EventSourceJetstream, "ws://127.0.0.1:1"
-}
+// withoutEvents gives an AtprotoRepo the source Poll, which a test server runs once an hour. After
+// the first poll, the server therefore reads from the PDS only to serve a request. A stream that is
+// refused or stalls would not work here, because the server polls behind every stream.
+func withoutEvents(r *v1alpha1.AtprotoRepo) { r.Spec.EventSource = v1alpha1.EventSourcePoll }
 
 // credential stores a password as server.credential does, and also allows the server to send the
 // password to the proxy. That permission is necessary because the account's DID document names the
@@ -96,6 +93,10 @@ func (e *env) mount(t *testing.T, change ...func(*v1alpha1.AtprotoRepo)) {
 	}
 	if repo.Spec.Access == "" || repo.Spec.Access == v1alpha1.AccessReadWrite {
 		e.repo = e.awaitRepo(t, v1alpha1.ConditionReady, metav1.ConditionTrue)
+	}
+	if repo.Spec.EventSource == v1alpha1.EventSourcePoll {
+		e.repo = e.awaitRepo(t, v1alpha1.ConditionStreaming, metav1.ConditionTrue)
+		e.must(t, request{path: infras}) // A list waits for the resync that the first poll has begun.
 	}
 }
 

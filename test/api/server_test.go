@@ -19,7 +19,7 @@ import (
 	genericapiserver "k8s.io/apiserver/pkg/server"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
@@ -152,8 +152,8 @@ func withOpenAPI(o *apiserver.Options) {
 }
 
 // certificates creates the certificates that all servers share.
-var certificates = sync.OnceValues(func() (installation.PKI, error) {
-	return installation.EnsurePKI(filepath.Join(shared.dir, "pki"))
+var certificates = sync.OnceValues(func() (localserver.PKI, error) {
+	return localserver.EnsurePKI(filepath.Join(shared.dir, "pki"))
 })
 
 func (s *server) connect(t *testing.T, c *rest.Config) {

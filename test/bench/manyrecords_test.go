@@ -22,7 +22,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	oneprocess "socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 	"socialweb.computer/infra-apiserver/test/bench/measure"
@@ -85,7 +85,7 @@ func (e *env) benchStart(b *testing.B) {
 // bareTransactions returns how long an empty etcd takes for one transaction per record, with a view and an identity.
 func bareTransactions(b *testing.B) time.Duration {
 	b.Helper()
-	etcd, err := oneprocess.StartEtcd(b.Context(), filepath.Join(b.TempDir(), "etcd"))
+	etcd, err := localserver.StartEtcd(b.Context(), filepath.Join(b.TempDir(), "etcd"))
 	require.NoError(b, err)
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{etcd.Endpoint()}, Logger: zap.NewNop()})
 	require.NoError(b, err)

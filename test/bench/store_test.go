@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	oneprocess "socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 	"socialweb.computer/infra-apiserver/test/bench/measure"
@@ -171,7 +171,7 @@ func (c storeCall) each(ctx context.Context, on storeSide) (time.Duration, error
 // and both sync each commit to disk.
 func BenchmarkStore(b *testing.B) {
 	dir := b.TempDir()
-	etcd, err := oneprocess.StartEtcd(b.Context(), filepath.Join(dir, "etcd"))
+	etcd, err := localserver.StartEtcd(b.Context(), filepath.Join(dir, "etcd"))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -35,6 +35,7 @@ func TestCluster(t *testing.T) {
 	server = c.Start(t)
 	requireGuest(t, c)
 	c.Run(t, "kubectl delete infra second")
+	exited := watchExits(t, processIDs(c, server))
 	sendSignal(t, c, " stop-guests-at-eof ", syscall.SIGSTOP)
 	require.NoError(t, server.Process.Kill())
 	require.Contains(t, c.Run(t, "! bin/devcluster cluster"), "data directory is in use", "the guests have not been stopped yet")
@@ -43,7 +44,7 @@ func TestCluster(t *testing.T) {
 		if left := c.Processes(); len(left) > 0 {
 			return fmt.Errorf("%v", left)
 		}
-		return nil
+		return exited()
 	})
 	require.Contains(t, c.Run(t, "rm -r .infra-cluster/pds; ! bin/devcluster cluster"), "the accounts are lost")
 }
@@ -53,6 +54,7 @@ func TestKCP(t *testing.T) {
 	server := c.Start(t)
 	testtranscript.Walkthrough(t, readme).Follow(t, c.Shell)
 	testtranscript.Read(t, "../../docs/kcp.md", "Try it on one machine").Follow(t, c.Shell)
+	server = checkDeletionAcrossARestart(t, c, server)
 	checkRestart(t, c, server)
 	require.Contains(t, c.Run(t, "! bin/devcluster kcp --port=6500"), "kcp has stored the port")
 }
@@ -61,7 +63,7 @@ func TestKCP(t *testing.T) {
 func checkRestart(t *testing.T, c *testdevcluster.Checkout, server testdevcluster.Server) {
 	t.Helper()
 	c.Run(t, `kubectl infra create kept; kubectl infra ssh kept -- 'echo written >/root/file'`)
-	requireOnlyLoopback(t, append(slices.Collect(maps.Keys(c.Processes())), server.Process.Pid))
+	requireOnlyLoopback(t, processIDs(c, server))
 	kubeconfig := c.Run(t, `cat "$KUBECONFIG"`)
 	require.NoError(t, server.Process.Signal(os.Interrupt))
 	output, err := server.Wait()
@@ -79,6 +81,11 @@ func checkRestart(t *testing.T, c *testdevcluster.Checkout, server testdevcluste
 	require.Error(t, err)
 	require.Contains(t, output, "infra-controller has exited")
 	require.Empty(t, c.Processes())
+}
+
+// processIDs returns the IDs of the server, its children and the guests.
+func processIDs(c *testdevcluster.Checkout, server testdevcluster.Server) []int {
+	return append(slices.Collect(maps.Keys(c.Processes())), server.Process.Pid)
 }
 
 // sendSignal signals the processes whose command line contains a text.

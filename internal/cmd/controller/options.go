@@ -136,6 +136,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"deployments over HTTP. A proxy in front must terminate TLS. If empty, routes are not served.")
 	fs.StringSliceVar(&o.Gateway.TrustedProxies, "gateway-trusted-proxies", o.Gateway.TrustedProxies,
 		"IP addresses and networks (CIDR) of the proxies whose X-Forwarded-* headers the gateway accepts.")
+	fs.StringSliceVar(&o.Gateway.CookieDomains, "gateway-cookie-domains", o.Gateway.CookieDomains, gateway.CookieDomainsHelp)
 	fs.StringSliceVar(&o.GatewayTCPPorts, "gateway-tcp-ports", o.GatewayTCPPorts,
 		"Ports and ranges, such as 2222,30000-30010, that TCP routes may open at the address of --gateway-listen. By default, they may open none.")
 	o.Gateway.Limits.AddFlags(fs)
@@ -150,7 +151,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 
 // Validate returns all errors in the options.
 func (o *Options) Validate() error {
-	errs := append(o.validateControllers(), o.validateNotify(), o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"), o.Gateway.Limits.ValidateFlags())
+	errs := append(o.validateControllers(), o.validateNotify(), o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies", "--gateway-cookie-domains"), o.Gateway.Limits.ValidateFlags())
 	if _, err := o.tcpPorts(); err != nil {
 		errs = append(errs, err)
 	}

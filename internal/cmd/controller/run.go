@@ -77,7 +77,8 @@ func Run(ctx context.Context, o *Options) (err error) {
 	}
 	c.GatewayPorts = ports
 	g, err := gateway.New(gateway.Config{
-		Server: c.Server, Contracts: c.Contracts, TrustedProxies: o.Gateway.TrustedProxies, Limits: o.Gateway.Limits, Ports: ports,
+		Server: c.Server, Contracts: c.Contracts, TrustedProxies: o.Gateway.TrustedProxies, CookieDomains: o.Gateway.CookieDomains,
+		Limits: o.Gateway.Limits, Ports: ports,
 		AllowPrivate: o.Market.AllowPrivateGuests,
 	})
 	if err != nil {

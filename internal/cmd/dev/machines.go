@@ -8,16 +8,17 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
-	"socialweb.computer/infra-apiserver/internal/provider/container"
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/machines"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 // checkMachines validates the flags of --guests=qemu and --guests=container.
 func (o *Options) checkMachines() []error {
-	if o.Guests != GuestsQEMU && o.Guests != GuestsContainer {
+	if !providerinfo.Of(o.Guests).Machines {
 		if o.QEMUImage != "" || len(o.QEMUReach) > 0 {
 			return []error{errors.New("--qemu-guests-image and --qemu-guests-reach require --guests=qemu, and their --container-guests counterparts require --guests=container")}
 		}
@@ -32,7 +33,7 @@ func (o *Options) checkMachines() []error {
 			errs = append(errs, fmt.Errorf("--%s-guests-image: %w", o.Guests, err))
 		}
 	} else if _, err := os.Stat(o.QEMUImage); o.QEMUImage != "" && err != nil {
-		errs = append(errs, fmt.Errorf("--%s-guests-image %q: %w: specify a qcow2 file, or a URL with a checksum", o.Guests, o.QEMUImage, installation.WithoutPath(err)))
+		errs = append(errs, fmt.Errorf("--%s-guests-image %q: %w: specify a qcow2 file, or a URL with a checksum", o.Guests, o.QEMUImage, printable.WithoutPath(err)))
 	}
 	return errs
 }
@@ -54,8 +55,5 @@ func newMachines(o *Options, agent string) (*supervisor.Provider, error) {
 	if err := options.ApplyTo(&c, func(setting string) string { return "--" + o.Guests + "-guests-" + setting }); err != nil {
 		return nil, err
 	}
-	if o.Guests == GuestsContainer {
-		return container.New(c)
-	}
-	return qemu.New(c)
+	return machines.New(o.Guests, c)
 }

@@ -10,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
@@ -19,11 +20,11 @@ const (
 	// DefaultDataDir is the default data directory, relative to the working directory.
 	DefaultDataDir = ".infra"
 	// GuestsLocal hosts guests as processes of this machine.
-	GuestsLocal = "local"
+	GuestsLocal = providerinfo.Local
 	// GuestsQEMU hosts guests as virtual machines on this machine.
-	GuestsQEMU = "qemu"
+	GuestsQEMU = providerinfo.QEMU
 	// GuestsContainer hosts guests as system containers on this machine.
-	GuestsContainer = "container"
+	GuestsContainer = providerinfo.Container
 )
 
 // Options configures the dev server. NewOptions returns the defaults.
@@ -145,6 +146,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"With --guests, defaults to "+gateway.DefaultAddress+", or to a free port if that port is in use.")
 	fs.StringSliceVar(&o.Gateway.TrustedProxies, "gateway-trusted-proxies", o.Gateway.TrustedProxies,
 		"IP addresses and networks (CIDR) of the proxies whose X-Forwarded-* headers the gateway accepts.")
+	fs.StringSliceVar(&o.Gateway.CookieDomains, "gateway-cookie-domains", o.Gateway.CookieDomains, gateway.CookieDomainsHelp)
 	o.Gateway.Limits.AddFlags(fs)
 	fs.StringVar(&o.PDS, "pds", o.PDS, "Base URL of a PDS to use instead of the embedded one. Requires --identifier and "+
 		"--password-file.")

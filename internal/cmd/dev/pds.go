@@ -21,6 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 	"socialweb.computer/infra-apiserver/internal/server/repomanager"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // Handles of the embedded PDS's accounts. They do not resolve on the public network.
@@ -49,7 +50,7 @@ func (i PDSInfo) Save(dataDir string) error {
 	if err != nil {
 		return fmt.Errorf("pds.json: %w", err)
 	}
-	return installation.WritePrivate(filepath.Join(dataDir, "pds.json"), append(b, '\n'))
+	return atomicfile.WritePrivate(filepath.Join(dataDir, "pds.json"), append(b, '\n'))
 }
 
 // pds is the PDS that a running dev server uses.
@@ -79,9 +80,9 @@ type account struct {
 func (a account) write(dataDir, repo string) error {
 	dir := filepath.Join(installation.CredentialsDir(dataDir), workspaces.Default, repo)
 	return errors.Join(
-		installation.WritePrivate(filepath.Join(dir, credentials.IdentifierKey), []byte(a.did+"\n")),
-		installation.WritePrivate(filepath.Join(dir, credentials.PasswordKey), []byte(a.password+"\n")),
-		installation.WritePrivate(filepath.Join(dir, credentials.PDSKey), []byte(a.url+"\n")),
+		atomicfile.WritePrivate(filepath.Join(dir, credentials.IdentifierKey), []byte(a.did+"\n")),
+		atomicfile.WritePrivate(filepath.Join(dir, credentials.PasswordKey), []byte(a.password+"\n")),
+		atomicfile.WritePrivate(filepath.Join(dir, credentials.PDSKey), []byte(a.url+"\n")),
 	)
 }
 

@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/gateway/tcpports"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
@@ -61,7 +62,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 			return err
 		}
 		defer listener.Close() //nolint:errcheck // the gateway has usually closed it
-		c.Gateway = &installation.Gateway{Listener: listener, TrustedProxies: o.Gateway.TrustedProxies, Limits: o.Gateway.Limits, Ports: o.tcpPorts()}
+		c.Gateway = &installation.Gateway{Listener: listener, TrustedProxies: o.Gateway.TrustedProxies, CookieDomains: o.Gateway.CookieDomains, Limits: o.Gateway.Limits, Ports: o.tcpPorts()}
 		c.Controllers.GatewayURL = fmt.Sprintf("http://*.localhost:%d", listener.Addr().(*net.TCPAddr).Port)
 	}
 	return in.Serve(ctx, c)
@@ -78,7 +79,7 @@ func (o *Options) listenForGateway(ctx context.Context) (net.Listener, error) {
 
 // tcpPorts allows the unprivileged ports that no guest can get. The server's own ports are open before the gateway starts.
 func (o *Options) tcpPorts() *tcpports.Ports {
-	ports := &tcpports.Ports{Address: "127.0.0.1", Allowed: []tcpports.Range{tcpports.Unprivileged}, LocalGuests: o.Guests == GuestsLocal}
+	ports := &tcpports.Ports{Address: "127.0.0.1", Allowed: []tcpports.Range{tcpports.Unprivileged}, LocalGuests: providerinfo.Of(o.Guests).Processes}
 	if o.Gateway.Listen != "" {
 		ports.Address = o.Gateway.Host()
 	}

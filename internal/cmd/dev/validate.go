@@ -4,13 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // Validate returns all errors in the options. Each error names the flag, its value and a remedy. If
@@ -26,14 +27,14 @@ func (o *Options) Validate() error {
 	}
 	errs = append(errs, o.KCP.Validate()...)
 	errs = append(errs, o.checkMachines()...)
-	if err := errors.Join(o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies"), o.Gateway.Limits.ValidateFlags()); err != nil {
+	if err := errors.Join(o.Gateway.Validate("--gateway-listen", "--gateway-trusted-proxies", "--gateway-cookie-domains"), o.Gateway.Limits.ValidateFlags()); err != nil {
 		errs = append(errs, err)
 	}
 	switch {
 	case o.Gateway.Listen != "" && !(o.Controller && o.ComputeContracts):
 		errs = append(errs, fmt.Errorf("--gateway-listen %q: requires the controller and the ComputeContract kind: remove "+
 			"--controller=false and --serve-computecontracts=false", o.Gateway.Listen))
-	case !slices.Contains([]string{"", GuestsLocal, GuestsQEMU, GuestsContainer}, o.Guests):
+	case o.Guests != "" && !providerinfo.Of(o.Guests).RunsHere():
 		errs = append(errs, fmt.Errorf("--guests %q: must be local, qemu, container or empty", o.Guests))
 	case o.Guests != "" && !(o.Controller && o.ComputeContracts):
 		errs = append(errs, fmt.Errorf("--guests %s: requires the controller and the ComputeContract kind: remove "+
@@ -99,7 +100,7 @@ func (o *Options) checkPDS() []error {
 			continue
 		}
 		if _, err := pdsnet.NormalizeHost(f.value); err != nil {
-			errs = append(errs, fmt.Errorf("%s %q: not a base URL: use the form https://pds.example.com", f.flag, withoutPassword(f.value)))
+			errs = append(errs, fmt.Errorf("%s %q: not a base URL: use the form https://pds.example.com", f.flag, printable.WithoutPassword(f.value)))
 		}
 	}
 	if account, err := atproto.ParseAccount(o.Identifier); err == nil {
@@ -120,20 +121,11 @@ func (o *Options) checkPDS() []error {
 func readPassword(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
-		return "", fmt.Errorf("--password-file %q: %w: specify a readable file", file, installation.WithoutPath(err))
+		return "", fmt.Errorf("--password-file %q: %w: specify a readable file", file, printable.WithoutPath(err))
 	}
 	password := strings.TrimSpace(string(b))
 	if password == "" {
 		return "", fmt.Errorf("--password-file %q: the file is empty: write the password or an app password to it", file)
 	}
 	return password, nil
-}
-
-// withoutPassword removes any credentials from a URL so that the URL can be printed. It also
-// accepts a malformed URL.
-func withoutPassword(value string) string {
-	if at := strings.LastIndex(value, "@"); at >= 0 {
-		return "…" + value[at:]
-	}
-	return value
 }

@@ -49,7 +49,7 @@ func TestExposedTCPPortOpens(t *testing.T) {
 	p.refuses(t, "local guests share", "expose git "+listen+" --tcp --public --listen "+listen)
 	require.Equal(t, working, p.get(t, "git").Spec.TCPRoutes, "a refused target must not replace a working one")
 	p.run(t, "expose", "git", port)
-	for _, warnings := range []string{`(?s)the private name git.localhost also leads to.*must not trust that address`, "must not trust"} {
+	for _, warnings := range []string{`(?s)the private name git.localhost also leads to.*must not trust that address`, "must not trust.*PerSourcePenalties no"} {
 		r := p.do(t.Context(), strings.Fields(open+" --listen "+listen)...)
 		require.Equal(t, "tcp://"+address+"\n", r.out, r.err)
 		require.Regexp(t, warnings, r.err)

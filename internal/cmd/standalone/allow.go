@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
@@ -111,7 +111,7 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 					return err
 				}
 			}
-			if err := installation.WritePrivate(c.configPath(), data); err != nil {
+			if err := atomicfile.WritePrivate(c.configPath(), data); err != nil {
 				return err
 			}
 			if section == "request" && config.Request == nil {

@@ -22,6 +22,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // backupFormat is the version of the backup's layout.
@@ -79,7 +80,7 @@ func (c *cli) newBackup() *cobra.Command {
 				messages, done = cmd.ErrOrStderr(), "Wrote the backup to standard output"
 				_, err = data.WriteTo(cmd.OutOrStdout())
 			} else {
-				err = installation.WritePrivate(args[0], data.Bytes())
+				err = atomicfile.WritePrivate(args[0], data.Bytes())
 			}
 			if err != nil {
 				return err
@@ -276,7 +277,7 @@ func (c *cli) restore(ctx context.Context, b *backup, file, dataDir string, in i
 	}
 	for path, content := range files {
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			if err := installation.WritePrivate(path, content); err != nil {
+			if err := atomicfile.WritePrivate(path, content); err != nil {
 				return err
 			}
 		}

@@ -15,7 +15,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/installation"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -80,7 +79,7 @@ const pinnedDefault = "https://cloud.debian.org/images/cloud/trixie/20261103-265
 func (o *Offer) images(standard hosting.OfferedImage) []hosting.OfferedImage {
 	images := slices.Clone(o.Images)
 	for i, image := range images {
-		if o.provider() != local.Name && image.Name == standard.Name && (image.Source == "" || strings.HasPrefix(image.Source, pinnedDefault)) {
+		if !o.properties().Processes && image.Name == standard.Name && (image.Source == "" || strings.HasPrefix(image.Source, pinnedDefault)) {
 			images[i].Source, images[i].Description = standard.Source, cmp.Or(image.Description, standard.Description)
 		}
 	}

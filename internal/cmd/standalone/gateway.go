@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/relay"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 )
 
@@ -22,6 +23,7 @@ import (
 type Gateway struct {
 	Listen         string        `json:"listen,omitempty"`
 	TrustedProxies []string      `json:"trustedProxies,omitempty"`
+	CookieDomains  []string      `json:"cookieDomains,omitempty"`
 	Relay          *GatewayRelay `json:"relay,omitempty"`
 	HTTPS          *HTTPS        `json:"https,omitempty"`
 	TCPAddress     string        `json:"tcpAddress,omitempty"`
@@ -40,7 +42,7 @@ type GatewayRelay struct {
 }
 
 func (g *Gateway) options() gateway.Options {
-	o := gateway.Options{Listen: cmp.Or(g.Listen, gateway.DefaultAddress), TrustedProxies: g.TrustedProxies}
+	o := gateway.Options{Listen: cmp.Or(g.Listen, gateway.DefaultAddress), TrustedProxies: g.TrustedProxies, CookieDomains: g.CookieDomains}
 	if o.TrustedProxies == nil {
 		o.TrustedProxies = gateway.Loopback()
 	}
@@ -90,7 +92,7 @@ func (c *Config) validateGateway(p *problems) {
 	if c.Request == nil {
 		p.add("gateway: serves only the guests that you request: add request: {bidders: []}, or remove gateway")
 	}
-	if err := c.Gateway.options().Validate("gateway.listen", "gateway.trustedProxies"); err != nil {
+	if err := c.Gateway.options().Validate("gateway.listen", "gateway.trustedProxies", "gateway.cookieDomains"); err != nil {
 		*p = append(*p, err)
 	}
 	if _, err := c.gatewayLimits(); err != nil {
@@ -120,7 +122,7 @@ func (c *Config) validateGateway(p *problems) {
 // openGateway opens the gateway's port, and prepares its tunnel.
 func (c *Config) openGateway(ctx context.Context) (_ *installation.Gateway, err error) {
 	o := c.Gateway.options()
-	g := &installation.Gateway{TrustedProxies: o.TrustedProxies, Ports: c.tcpPorts()}
+	g := &installation.Gateway{TrustedProxies: o.TrustedProxies, CookieDomains: o.CookieDomains, Ports: c.tcpPorts()}
 	if g.Limits, err = c.gatewayLimits(); err != nil {
 		return nil, err
 	}
@@ -179,7 +181,7 @@ func (c *Config) saveGatewayState(ctx context.Context, g *installation.Gateway) 
 	}
 	data, err := json.Marshal(state)
 	if err == nil {
-		err = installation.WritePrivate(c.path(gatewayFile), data)
+		err = atomicfile.WritePrivate(c.path(gatewayFile), data)
 	}
 	if err != nil {
 		_ = os.Remove(c.path(gatewayFile)) // an outdated file could hide a failure

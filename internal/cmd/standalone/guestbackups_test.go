@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 func TestBackupDirMustNotMixWithOtherData(t *testing.T) {
@@ -44,14 +44,14 @@ func TestBackupAndRestoreLeaveGuestsBackupsAlone(t *testing.T) {
 	require.DirExists(t, dir)
 	m.stop()
 	snapshot, file := filepath.Join(dir, "default", "web", "main", "snapshots", "1"), filepath.Join(t.TempDir(), "backup")
-	require.NoError(t, installation.WritePrivate(snapshot, []byte("before")))
+	require.NoError(t, atomicfile.WritePrivate(snapshot, []byte("before")))
 
 	require.Contains(t, m.run("backup", file), "Copy "+dir+" separately")
 	b, err := readBackup(file)
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(slices.Collect(maps.Keys(b.Files)), " "), "backups")
 
-	require.NoError(t, installation.WritePrivate(snapshot, []byte("after")))
+	require.NoError(t, atomicfile.WritePrivate(snapshot, []byte("after")))
 	require.NotContains(t, m.run("restore", file), "copy their backups")
 	require.Equal(t, "after", m.read(snapshot))
 	require.NoError(t, os.RemoveAll(dir))

@@ -9,8 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -67,7 +68,7 @@ func TestSetupAddsARequest(t *testing.T) {
 	out := m.run("setup", "--request-from", m.did(), "--offer", "--port", m.port)
 	require.Contains(t, out, "Start the service")
 	require.NotContains(t, out, "Nobody can use the offer")
-	require.NoError(t, installation.WritePrivate(m.config, []byte(before)))
+	require.NoError(t, atomicfile.WritePrivate(m.config, []byte(before)))
 
 	require.Contains(t, m.run("setup", "--request-from", m.did(), "--offer-to", m.did(), "--port", m.port), "Start the service")
 	config, err := (&cli{config: m.config}).load()
@@ -119,11 +120,11 @@ func TestKubeconfigIsWrittenAgain(t *testing.T) {
 	// The user has merged another cluster into the first file, and the second file belongs to
 	// another installation. The command must keep both files.
 	merged := strings.Replace(want, "clusters:\n", "clusters:\n- {name: work, cluster: {server: 'https://127.0.0.1:2'}}\n", 1)
-	pki, err := installation.EnsurePKI(t.TempDir())
+	pki, err := localserver.EnsurePKI(t.TempDir())
 	require.NoError(t, err)
 	second := filepath.Join(m.home, ".kube", "infra-apiserver.config")
 	require.NoError(t, os.WriteFile(home, []byte(merged), 0o600))
-	require.NoError(t, installation.WriteKubeconfig(second, "https://127.0.0.1:3", pki))
+	require.NoError(t, localserver.WriteKubeconfig(second, "https://127.0.0.1:3", pki))
 	require.Contains(t, m.run("kubeconfig"), "infra-apiserver-2.config")
 	m.fails("is not this installation's kubeconfig", "kubeconfig", home)
 	m.fails("is not this installation's kubeconfig", "kubeconfig", second)

@@ -14,7 +14,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/client/remote"
-	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 func (c *cli) newKubeconfig() *cobra.Command {
@@ -57,11 +59,11 @@ func (c *cli) newKubeconfig() *cobra.Command {
 
 // kubeconfig returns a kubeconfig for the configured port.
 func (c *Config) kubeconfig() ([]byte, error) {
-	pki, err := installation.EnsurePKI(c.path("pki"))
+	pki, err := localserver.EnsurePKI(c.path("pki"))
 	if err != nil {
 		return nil, err
 	}
-	return installation.Kubeconfig("https://"+c.listenAddress(), pki)
+	return localserver.Kubeconfig("https://"+c.listenAddress(), pki)
 }
 
 // installKubeconfig installs a kubeconfig in the data directory, and another for the user who runs
@@ -69,7 +71,7 @@ func (c *Config) kubeconfig() ([]byte, error) {
 func (c *cli) installKubeconfig(config *Config) (advice string) {
 	content, err := config.kubeconfig()
 	if err == nil {
-		err = installation.WritePrivate(config.path(adminKubeconfig), content)
+		err = atomicfile.WritePrivate(config.path(adminKubeconfig), content)
 	}
 	if err == nil {
 		advice, err = c.copyToHome(content)
@@ -112,7 +114,7 @@ func (c *cli) copyToHome(content []byte) (advice string, err error) {
 	// that leads outside that directory.
 	root, err := os.OpenRoot(to.home)
 	if err != nil {
-		return "", fmt.Errorf("home directory %q: %w", to.home, installation.WithoutPath(err))
+		return "", fmt.Errorf("home directory %q: %w", to.home, printable.WithoutPath(err))
 	}
 	defer root.Close() //nolint:errcheck // it only anchors paths
 	if err := root.Mkdir(".kube", 0o700); err == nil {
@@ -176,7 +178,7 @@ func (c *cli) copyToFile(content []byte, path string) (advice string, err error)
 		}
 	}
 	if err := to.replace(root, name, content); err != nil {
-		return "", fmt.Errorf("writing %s: %w", path, installation.WithoutPath(err))
+		return "", fmt.Errorf("writing %s: %w", path, printable.WithoutPath(err))
 	}
 	return fmt.Sprintf("Saved the kubeconfig. Select it with:\n  export KUBECONFIG=%s\n", shellWord(path)), nil
 }

@@ -15,8 +15,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
-	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
@@ -112,7 +112,7 @@ func askSecret(ctx context.Context, in io.Reader, out io.Writer, question string
 // saveCredentials replaces the account's credentials.
 func (c *Config) saveCredentials(files map[string][]byte) error {
 	for name, content := range files {
-		if err := installation.WritePrivate(c.path(credentialsDir, name), content); err != nil {
+		if err := atomicfile.WritePrivate(c.path(credentialsDir, name), content); err != nil {
 			return err
 		}
 	}

@@ -17,7 +17,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
-	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
@@ -28,6 +27,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
@@ -130,7 +130,7 @@ func (m *machine) read(path string) string {
 func (m *machine) edit(old, replacement string) {
 	m.Helper()
 	require.Contains(m, m.read(m.config), old)
-	require.NoError(m, installation.WritePrivate(m.config, []byte(strings.Replace(m.read(m.config), old, replacement, 1))))
+	require.NoError(m, atomicfile.WritePrivate(m.config, []byte(strings.Replace(m.read(m.config), old, replacement, 1))))
 }
 
 func (m *machine) did() string { return m.pds.Accounts[0].DID }

@@ -12,7 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/controller/notifier"
-	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 func (c *Config) receivers() *notifier.Receivers { return cmp.Or(c.Notify, &notifier.Receivers{}) }
@@ -45,7 +46,7 @@ func (s *setup) chooseReceiver(ctx context.Context, ask bool) (err error) {
 	if s.notifyFile != "" {
 		content, err := os.ReadFile(s.notifyFile)
 		if err != nil { // The message omits the value, which can be the URL itself.
-			return fmt.Errorf("--notify-url-file: specify a file that contains the URL (%w)", installation.WithoutPath(err))
+			return fmt.Errorf("--notify-url-file: specify a file that contains the URL (%w)", printable.WithoutPath(err))
 		}
 		s.notifyURL = strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff"))
 	} else if ask {
@@ -65,5 +66,5 @@ func (s *setup) saveReceiver() error {
 	if s.notifyURL == "" {
 		return nil
 	}
-	return installation.WritePrivate(s.config.path(notifyFile), []byte(s.notifyURL+"\n"))
+	return atomicfile.WritePrivate(s.config.path(notifyFile), []byte(s.notifyURL+"\n"))
 }

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 func (m *machine) pluginFails(want string, args ...string) {
@@ -33,7 +33,7 @@ func (m *machine) createBlog(token string) string {
 }
 
 func (m *machine) writeToken(token string) {
-	require.NoError(m, installation.WritePrivate(filepath.Join(m.data, "secrets", "blog", "token"), []byte(token)))
+	require.NoError(m, atomicfile.WritePrivate(filepath.Join(m.data, "secrets", "blog", "token"), []byte(token)))
 }
 
 func (m *machine) saveKey() string {

@@ -12,8 +12,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/offerings"
-	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 func TestAccountsChangeWithoutARestart(t *testing.T) {
@@ -33,9 +33,9 @@ func TestAccountsChangeWithoutARestart(t *testing.T) {
 	// corrected, changes to the file take effect again.
 	valid, err := os.ReadFile(m.config)
 	require.NoError(t, err)
-	require.NoError(t, installation.WritePrivate(m.config, []byte("request: [")))
+	require.NoError(t, atomicfile.WritePrivate(m.config, []byte("request: [")))
 	require.Equal(t, "new\n", m.plugin("run", "-q", "--", "echo new"))
-	require.NoError(t, installation.WritePrivate(m.config, valid))
+	require.NoError(t, atomicfile.WritePrivate(m.config, valid))
 	m.run("offer-to", "--remove", m.did())
 	m.awaitRequesters(0)
 	require.Equal(t, "running\n", m.plugin("ssh", "web", "--", "echo running"))

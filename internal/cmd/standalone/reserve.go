@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 )
 
 const (
@@ -88,7 +89,7 @@ func (r *reserve) adjust(ctx context.Context, starting bool) {
 	if size := min(maxGuestReserve, total/8); r.forGuests && free >= 5*size {
 		restoreFile(filepath.Join(r.dir, guestReserveFile), size)
 	}
-	database := installation.EtcdDatabase(filepath.Join(r.dir, "etcd"))
+	database := localserver.EtcdDatabase(filepath.Join(r.dir, "etcd"))
 	if info, err := os.Stat(database); err == nil && info.Size() != r.database && allocateFile(database, 0, info.Size()+databaseMargin) == nil {
 		r.database = info.Size()
 	}

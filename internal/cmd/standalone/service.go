@@ -25,12 +25,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/gateway"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market"
-	"socialweb.computer/infra-apiserver/internal/provider/container"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/machines"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/relay"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
@@ -75,9 +75,9 @@ func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) 
 	defer func() { err = errors.Join(err, in.Close()) }()
 
 	// On a full disk, the store can start only after the reserve has been released.
-	space := &reserve{dir: c.DataDir, space: diskSpace, forGuests: c.Offer != nil && c.Offer.provider() != local.Name}
+	space := &reserve{dir: c.DataDir, space: diskSpace, forGuests: c.Offer != nil && !c.Offer.properties().Processes}
 	space.adjust(ctx, true)
-	if err := installation.WritePrivate(c.path(appliedFile), []byte(c.digest())); err != nil {
+	if err := atomicfile.WritePrivate(c.path(appliedFile), []byte(c.digest())); err != nil {
 		_ = os.Remove(c.path(appliedFile)) // an outdated file would make the status command ask for a restart
 	}
 	_ = os.Remove(c.path(gatewayFile)) // the file describes the previous run, if it exists
@@ -96,7 +96,7 @@ func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) 
 	components.Controllers.Unavailable = space.problem.Load
 	components.Tasks = append(components.Tasks, space.run, (&reloader{path: cli.configPath(), applied: c}).run)
 	components.Ready = func(info installation.Info) {
-		if err := installation.WritePrivate(c.path(endpointFile), []byte(info.Etcd)); err != nil {
+		if err := atomicfile.WritePrivate(c.path(endpointFile), []byte(info.Etcd)); err != nil {
 			klog.FromContext(ctx).Error(err, "Backups will fail while the service runs")
 		}
 		if err := notifyReady(ctx, socket); err != nil {
@@ -256,16 +256,13 @@ func (c *Config) newProvider(config machinehost.Config) (*supervisor.Provider, e
 	if config.Agent, err = supervisor.FindAgent(""); err != nil {
 		return nil, err
 	}
-	if o.provider() == local.Name {
+	if o.properties().Processes {
 		return local.New(config.Config, c.Account)
 	}
 	if err := o.machineOptions().ApplyTo(&config, machineKey); err != nil {
 		return nil, err
 	}
-	if o.provider() == container.Name {
-		return container.New(config)
-	}
-	return qemu.New(config)
+	return machines.New(o.provider(), config)
 }
 
 // relayConfig returns the relay's configuration for a validated offer and a private key. The

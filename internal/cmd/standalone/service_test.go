@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -44,7 +45,7 @@ func TestFailedSetupLeavesNothing(t *testing.T) {
 	require.Empty(t, left)
 
 	kubeconfig := filepath.Join(m.home, ".kube", "config")
-	require.NoError(t, installation.WritePrivate(kubeconfig, []byte("mine")))
+	require.NoError(t, atomicfile.WritePrivate(kubeconfig, []byte("mine")))
 	require.NoError(t, m.setup(password, "--request"))
 	require.NoError(t, m.setup("", "--request"), "a repeated setup keeps the login")
 	kept, err := os.ReadFile(kubeconfig)
@@ -52,7 +53,7 @@ func TestFailedSetupLeavesNothing(t *testing.T) {
 	require.Equal(t, "mine", string(kept))
 
 	require.NoError(t, os.Remove(m.config))
-	require.NoError(t, installation.WritePrivate(filepath.Join(m.data, credentialsDir, "identifier"), []byte("did:web:bob.example.com")))
+	require.NoError(t, atomicfile.WritePrivate(filepath.Join(m.data, credentialsDir, "identifier"), []byte("did:web:bob.example.com")))
 	require.ErrorContains(t, m.setup(password, "--request"), "belongs to the account did:web:bob.example.com")
 }
 
@@ -108,7 +109,7 @@ func TestVouches(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request-from=vouched")
-	require.NoError(t, installation.WritePrivate(filepath.Join(m.data, "secrets", "token", "key"), []byte("secret")))
+	require.NoError(t, atomicfile.WritePrivate(filepath.Join(m.data, "secrets", "token", "key"), []byte("secret")))
 	account := m.pds.Clients()["alice"]
 	vouch := func(kind string) {
 		account.Put(t, market.VouchCollection, m.did(), map[string]any{"$type": market.VouchCollection, "kind": kind, "createdAt": "2026-01-01T00:00:00Z"})

@@ -18,10 +18,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	backupcontroller "socialweb.computer/infra-apiserver/internal/controller/backup"
 	"socialweb.computer/infra-apiserver/internal/installation"
-	"socialweb.computer/infra-apiserver/internal/provider/container"
-	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
@@ -211,7 +211,7 @@ func (s *setup) checkHostFlags() error {
 		return errors.New("--relay and --relay-key must be used together: specify the relay, and a private key that it accepts")
 	case !s.offer && s.describesOffer() && !exists(s.configPath()):
 		return errRequiresOffer
-	case s.provider != "" && s.provider != qemu.Name && s.provider != container.Name:
+	case s.provider != "" && !providerinfo.Of(s.provider).Machines:
 		return fmt.Errorf("--provider %q: must be qemu or container", s.provider)
 	}
 	return nil
@@ -332,7 +332,7 @@ func (s *setup) save(config []byte) error {
 	if err := errors.Join(s.saveRelayKey(), s.location.save(&s.config), s.saveReceiver()); err != nil {
 		return err
 	}
-	return installation.WritePrivate(s.configPath(), config)
+	return atomicfile.WritePrivate(s.configPath(), config)
 }
 
 // saveRelayKey copies the file of --relay-key to the data directory, if that flag is set.
@@ -344,7 +344,7 @@ func (s *setup) saveRelayKey() error {
 	if err != nil {
 		return err
 	}
-	return installation.WritePrivate(s.config.path(relayKeyFile), key)
+	return atomicfile.WritePrivate(s.config.path(relayKeyFile), key)
 }
 
 func (s *setup) printNextSteps(c *Config, account string) {

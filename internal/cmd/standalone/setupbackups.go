@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	backupcontroller "socialweb.computer/infra-apiserver/internal/controller/backup"
-	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
@@ -45,7 +45,7 @@ func (l *backupLocation) save(c *Config) error {
 		return nil
 	}
 	for name, content := range l.bucket.Files() {
-		if err := installation.WritePrivate(c.path(bucketDir, name), []byte(content)); err != nil {
+		if err := atomicfile.WritePrivate(c.path(bucketDir, name), []byte(content)); err != nil {
 			return err
 		}
 	}

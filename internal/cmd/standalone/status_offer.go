@@ -13,8 +13,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
-	"socialweb.computer/infra-apiserver/internal/provider/container"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -104,7 +102,7 @@ func (s *status) reportCapacity(r *report) {
 	default:
 		r.line("Capacity", "%d guests use %s", guests, text)
 	}
-	if total, _, err := machineSize(existingParent(s.config.DataDir)); err == nil && offered.Memory != nil && offered.Memory.Value() > total && s.config.Offer.provider() != container.Name {
+	if total, _, err := machineSize(existingParent(s.config.DataDir)); err == nil && offered.Memory != nil && offered.Memory.Value() > total && !s.config.Offer.properties().SharesKernel {
 		r.line("", "Warning: this machine has only %s of memory: lower offer.capacity.memory", units.FormatSize(total))
 	}
 	s.warnOfOvercommit(r, s.config)
@@ -113,7 +111,7 @@ func (s *status) reportCapacity(r *report) {
 // reportProvider repeats the checks of the programs and the local images.
 func (s *status) reportProvider(ctx context.Context, r *report) {
 	o := s.config.Offer
-	if o.provider() == local.Name {
+	if o.properties().Processes {
 		_, err := supervisor.FindAgent("")
 		r.check("Provider", err)
 		return
@@ -123,7 +121,7 @@ func (s *status) reportProvider(ctx context.Context, r *report) {
 	switch warning, err := s.config.probeProvider(ctx); {
 	case err == nil:
 		describeProvider(r, warning)
-	case o.provider() == container.Name:
+	case o.properties().SharesKernel:
 		r.check("Guests", err)
 	default:
 		r.check("QEMU", err)

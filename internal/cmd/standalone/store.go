@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
@@ -67,7 +68,7 @@ func (c *Config) withStore(ctx context.Context, do func(*clientv3.Client) error)
 
 // withEtcd starts an embedded etcd, calls the given function, and stops etcd again.
 func withEtcd(ctx context.Context, dir string, do func(*clientv3.Client) error) error {
-	etcd, err := installation.StartEtcd(ctx, dir)
+	etcd, err := localserver.StartEtcd(ctx, dir)
 	if err != nil {
 		return err
 	}

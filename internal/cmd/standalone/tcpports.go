@@ -4,7 +4,6 @@ import (
 	"net"
 
 	"socialweb.computer/infra-apiserver/internal/gateway/tcpports"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 )
 
 // tcpAddress returns where the ports of TCP routes open. By default, that is where visitors reach the gateway.
@@ -21,7 +20,7 @@ func (g *Gateway) tcpAddress() string {
 // tcpPorts returns the ports that a valid configuration allows for TCP routes.
 func (c *Config) tcpPorts() *tcpports.Ports {
 	ports := &tcpports.Ports{Address: c.Gateway.tcpAddress(), Allowed: []tcpports.Range{tcpports.Unprivileged}, Reserved: c.ownPorts()}
-	ports.LocalGuests = c.Offer != nil && c.Offer.provider() == local.Name
+	ports.LocalGuests = c.Offer != nil && c.Offer.properties().Processes
 	switch {
 	case c.Gateway.Relay != nil:
 		ports.Caveat = "the port is only on the installation's machine, because the relay forwards only the names"

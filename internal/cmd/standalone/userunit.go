@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	packaging "socialweb.computer/infra-apiserver/artifacts/package"
-	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 const (
@@ -75,7 +75,7 @@ func (c *cli) installUserUnit() error {
 	if !exists(path) && program == packagedProgram && c.usesDefaultConfig() && exists(packagedUnit) {
 		return nil
 	}
-	return installation.WritePrivate(path, []byte(userUnit(program, c.absConfig())))
+	return atomicfile.WritePrivate(path, []byte(userUnit(program, c.absConfig())))
 }
 
 // userUnit returns the package's user unit with another program and configuration file.

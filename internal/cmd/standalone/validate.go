@@ -15,8 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market"
-	"socialweb.computer/infra-apiserver/internal/provider/container"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/internal/provider/machinehost"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/relay"
@@ -114,16 +113,16 @@ func (c *Config) validateOffer(p *problems) {
 	_, _, err = parsePorts(o.SharedPorts)
 	p.check("offer.sharedPorts", err)
 	*p = append(*p, o.machineOptions().ApplyTo(&machinehost.Config{}, machineKey))
-	switch o.provider() {
-	case local.Name:
+	switch properties := o.properties(); {
+	case properties.Processes:
 		c.validateLocalOffer(p)
 		return
-	case qemu.Name:
+	case properties.Hypervisor:
 		if o.Provider == "" && slices.ContainsFunc(o.Images, func(i hosting.OfferedImage) bool { return cmp.Or(i.Source, i.Name) == "host" }) {
 			p.add(`offer.provider: is not set and defaults to qemu, which has no image "host": add provider: local, or use images: [{name: %s}]`, installation.DefaultImage().Name)
 			return
 		}
-	case container.Name:
+	case properties.Machines:
 		if len(o.WarmPool) > 0 || o.DiskBandwidth != nil || o.NestedVirtualization {
 			p.add("offer: the container provider does not support warmPool, diskBandwidth or nestedVirtualization: remove them, or use the provider qemu")
 		}
@@ -170,6 +169,8 @@ func (r *Relay) validate(p *problems, key string) {
 }
 
 func (o *Offer) provider() string { return cmp.Or(o.Provider, qemu.Name) }
+
+func (o *Offer) properties() providerinfo.Properties { return providerinfo.Of(o.provider()) }
 
 // parsePorts parses an inclusive range. The error starts with the invalid value.
 func parsePorts(text string) (first, last int, err error) {

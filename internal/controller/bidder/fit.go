@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -34,7 +35,7 @@ func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.Marke
 		return "the request excludes this bidder"
 	case imageOf(o, rfp) == nil:
 		return "there is no such image"
-	case o.Spec.Provider == v1alpha1.ProviderContainer && rfp.Isolation == nil:
+	case providerinfo.Of(o.Spec.Provider).SharesKernel && rfp.Isolation == nil:
 		return "the requester may not know that containers exist"
 	}
 	if why := market.UnmetPlatform(rfp, market.PlatformOf(platformOf(o, imageOf(o, rfp)))); why != "" {

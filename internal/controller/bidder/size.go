@@ -7,6 +7,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/model/guestsize"
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -33,7 +34,7 @@ func setSize(w *v1alpha1.Workload, providerName string, s *socialweb.MarketRfp_S
 	requested := requestedSize(s)
 	size := guestsize.Effective(providerName, requested)
 	w.CPU, w.Memory, w.Storage = size.CPU, size.Memory, size.Storage
-	if providerName == guestsize.ProviderKubernetes {
+	if providerinfo.Of(providerName).FractionalCPU {
 		// Leave the cpu unset if the rfp does not specify it. A pod without a cpu setting may use
 		// one core, but reserves only a tenth of a core on its node.
 		w.CPU = requested.CPU

@@ -111,13 +111,13 @@ func removeCredentials(h http.Header) {
 	}
 }
 
-// filterCookies drops each cookie that could replace a token, and removes the Domain attribute, with which a
+// filterCookies drops each cookie that could replace a token, and removes any unlisted Domain attribute, with which a
 // cookie would reach other names. It does not use the parser of net/http, which rejects cookies that browsers accept.
-func filterCookies(h http.Header) {
+func filterCookies(h http.Header, domains CookieDomains) {
 	var kept []string
 	for _, line := range h["Set-Cookie"] {
 		if parts := strings.Split(line, ";"); !isOurs(parts[0]) {
-			attributes := slices.DeleteFunc(parts[1:], func(attribute string) bool { return hasName(attribute, "Domain") })
+			attributes := slices.DeleteFunc(parts[1:], domains.forbids)
 			kept = append(kept, strings.Join(slices.Concat(parts[:1], attributes), ";"))
 		}
 	}

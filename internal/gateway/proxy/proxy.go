@@ -36,6 +36,8 @@ var discard = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 type Proxy struct {
 	// StallTimeout is the time for which a visitor may pause an upload. Set it before the first request.
 	StallTimeout time.Duration
+	// CookieDomains lists the domains for which the guest may set cookies. Set it before the first request.
+	CookieDomains CookieDomains
 
 	trusted Trusted
 	pools   pools
@@ -114,7 +116,7 @@ func (p *Proxy) ServeRoute(w http.ResponseWriter, r *http.Request, route Route) 
 			if route.Observer != nil {
 				route.Observer.Answered()
 			}
-			filterCookies(response.Header)
+			filterCookies(response.Header, p.CookieDomains)
 			if route.Private {
 				forbidSharedCaching(response.Header)
 			}

@@ -16,6 +16,8 @@ const (
 	// quietTime is how often a connection with waiting requests takes a slot back from a response for which the visitor is not the reason
 	// of the delay, such as a long poll.
 	quietTime = time.Second / 4
+	// pausedAfter is how long a visitor must accept nothing of a response before that response counts as paused.
+	pausedAfter = 2 * time.Second
 	// queuedBytes is the charge for a waiting request, apart from its headers.
 	queuedBytes = 16 << 10
 )
@@ -115,7 +117,23 @@ func (s *Server) hasSlotFor(c *visitorConn) bool {
 	if held < minSlots {
 		return true
 	}
-	return (held+1)*windowBytes <= s.connectionBytes() && (s.heldSlots+1)*windowBytes <= s.usableBytes()/2
+	allWindows := (s.heldSlots + 1) * windowBytes
+	if (held+1)*windowBytes <= s.connectionBytes() && allWindows <= s.usableBytes()/2 {
+		return true
+	}
+	// A CDN carries many visitors on one connection, so paused downloads must not keep the others
+	// waiting. The rest of the budget is left for other charges, which would otherwise end a download.
+	return held-c.paused() < minSlots && allWindows <= s.usableBytes()*3/4
+}
+
+// paused returns the number of holders whose visitor has stopped reading. The caller holds the lock.
+func (c *slots) paused() (count int64) {
+	for e := c.holders.Front(); e != nil; e = e.Next() {
+		if holder := e.Value.(*stream); holder.backlogs > 0 && time.Since(holder.busyAt) >= pausedAfter {
+			count++
+		}
+	}
+	return count
 }
 
 // reclaim frees the oldest slot whose stream has caused no backlog for some time. It frees only one, because a slow service

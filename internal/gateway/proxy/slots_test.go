@@ -15,7 +15,7 @@ func TestLargeResponsesWaitForTheirConnection(t *testing.T) {
 				for range 30 {
 					reads = append(reads, b.send(target, 0))
 				}
-				time.Sleep(time.Minute)
+				time.Sleep(pausedAfter / 2)
 				require.Equal(b, slots, b.heldSlots())
 				require.Less(b, b.charged(), (slots+1)*windowBytes)
 				for _, read := range reads {
@@ -24,6 +24,28 @@ func TestLargeResponsesWaitForTheirConnection(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestPausedDownloadsMakeRoomWhileTheBudgetHasSome(t *testing.T) {
+	withBudget(t, 160, 64<<10, func(b *bubble) {
+		var videos []func() int
+		for range 20 {
+			videos = append(videos, b.send("/3000000", 0))
+		}
+		time.Sleep(time.Minute)
+		began := time.Now()
+		require.Equal(b, 10, b.send("/10", 0)())
+		require.Zero(b, time.Since(began))
+
+		for range 40 {
+			videos = append(videos, b.send("/3000000", 0))
+		}
+		time.Sleep(time.Minute)
+		require.Equal(b, int64(45), b.heldSlots(), "three quarters of the usable budget")
+		for _, read := range videos {
+			require.Equal(b, 3000000, read())
+		}
+	})
 }
 
 func TestLongPollsGiveUpTheirSlots(t *testing.T) {

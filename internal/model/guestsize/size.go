@@ -5,24 +5,23 @@ import (
 	"cmp"
 
 	"k8s.io/apimachinery/pkg/api/resource"
-)
 
-// ProviderKubernetes is the name of the only provider that enforces fractions of a core.
-const ProviderKubernetes = "kubernetes"
+	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
+)
 
 // Size holds the resources of a guest. It converts to and from the API's GuestSize.
 type Size struct{ CPU, Memory, Storage *resource.Quantity }
 
 // Effective converts a requested size to the resources that a provider actually gives the guest.
 // Missing values default to 1 core, 1Gi of memory and 10Gi of storage. CPU is rounded up to whole
-// cores, except for the "kubernetes" provider, which can enforce fractions of a core.
+// cores, unless the provider enforces fractions of a core.
 func Effective(providerName string, requested Size) Size {
 	size := Size{
 		CPU:     cmp.Or(requested.CPU, resource.NewQuantity(1, resource.DecimalSI)),
 		Memory:  cmp.Or(requested.Memory, resource.NewQuantity(1<<30, resource.BinarySI)),
 		Storage: cmp.Or(requested.Storage, resource.NewQuantity(10<<30, resource.BinarySI)),
 	}
-	if providerName != ProviderKubernetes {
+	if !providerinfo.Of(providerName).FractionalCPU {
 		size.CPU = resource.NewQuantity(size.CPU.Value(), resource.DecimalSI)
 	}
 	return size

@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/goleak"
 
-	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
@@ -59,7 +59,7 @@ func database(t testing.TB, dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, "etcd")); errors.Is(err, fs.ErrNotExist) {
 		return address
 	}
-	etcd, err := installation.StartEtcd(t.Context(), filepath.Join(dir, "etcd"))
+	etcd, err := localserver.StartEtcd(t.Context(), filepath.Join(dir, "etcd"))
 	if err != nil {
 		t.Fatal(err)
 	}

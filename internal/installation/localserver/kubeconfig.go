@@ -1,4 +1,4 @@
-package installation
+package localserver
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // WriteKubeconfig writes the result of [Kubeconfig] to a file that only the current user can read.
@@ -14,7 +16,7 @@ func WriteKubeconfig(path, server string, pki PKI) error {
 	if err != nil {
 		return err
 	}
-	return WritePrivate(path, content)
+	return atomicfile.WritePrivate(path, content)
 }
 
 // Kubeconfig returns a kubeconfig for the server at https://HOST:PORT. The kubeconfig embeds the

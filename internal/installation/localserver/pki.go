@@ -1,4 +1,4 @@
-package installation
+package localserver
 
 import (
 	"crypto/x509"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // The certificates have no effective start or end date (RFC 5280, section 4.1.2.5), because a
@@ -93,10 +94,10 @@ func ensurePair(certFile, keyFile string, ca *certpair.Pair, template x509.Certi
 	}
 	// Write the key first. A crash between the two writes leaves a certificate that does not match
 	// its key, and the next start recreates the pair.
-	if err := WritePrivate(keyFile, keyPEM); err != nil {
+	if err := atomicfile.WritePrivate(keyFile, keyPEM); err != nil {
 		return nil, err
 	}
-	return p, WritePrivate(certFile, certPEM)
+	return p, atomicfile.WritePrivate(certFile, certPEM)
 }
 
 // loadPair reads a certificate and its key. It returns nil if a file is missing or unreadable, or

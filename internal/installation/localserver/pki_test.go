@@ -1,12 +1,15 @@
-package installation
+package localserver
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
@@ -50,5 +53,78 @@ func TestKubeconfigSurvivesAWrongClock(t *testing.T) {
 				require.NoError(t, verify(loadPair(p.AdminCert, p.AdminKey), ca, at))
 			}
 		})
+	}
+}
+
+func TestPKIIsKept(t *testing.T) {
+	dir := t.TempDir()
+	read := func(p PKI) string {
+		var all []byte
+		for _, f := range []string{p.CACert, p.ServerCert, p.ServerKey, p.AdminCert, p.AdminKey} {
+			b, err := os.ReadFile(f)
+			if err != nil {
+				t.Fatal(err)
+			}
+			st, err := os.Stat(f)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if st.Mode().Perm() != 0o600 {
+				t.Errorf("%s has mode %v, want 0600", f, st.Mode())
+			}
+			all = append(all, b...)
+		}
+		for _, kp := range [][2]string{{p.ServerCert, p.ServerKey}, {p.AdminCert, p.AdminKey}} {
+			if _, err := tls.LoadX509KeyPair(kp[0], kp[1]); err != nil {
+				t.Error(err)
+			}
+		}
+		return string(all)
+	}
+	ensure := func() PKI {
+		p, err := EnsurePKI(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	p := ensure()
+	first := read(p)
+	if read(ensure()) != first {
+		t.Error("a second start made new certificates")
+	}
+
+	if err := os.Remove(p.AdminKey); err != nil {
+		t.Fatal(err)
+	}
+	second := read(ensure())
+	if second == first {
+		t.Error("a lost key was not recreated")
+	}
+}
+
+func TestKubeconfigIsPrivateAndSelfContained(t *testing.T) {
+	dir := t.TempDir()
+	p, err := EnsurePKI(filepath.Join(dir, "pki"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, "admin.kubeconfig")
+	if err := WriteKubeconfig(path, "https://127.0.0.1:7443", p); err != nil {
+		t.Fatal(err)
+	}
+	st, err := os.Stat(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if st.Mode().Perm() != 0o600 {
+		t.Errorf("mode = %v, want 0600", st.Mode())
+	}
+	c, err := clientcmd.BuildConfigFromFlags("", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Host != "https://127.0.0.1:7443" || len(c.CAData) == 0 || len(c.CertData) == 0 || len(c.KeyData) == 0 {
+		t.Errorf("got host %q and %d, %d and %d bytes of CA, certificate and key, want all of them embedded", c.Host, len(c.CAData), len(c.CertData), len(c.KeyData))
 	}
 }
