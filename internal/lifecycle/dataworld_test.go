@@ -2,7 +2,6 @@ package lifecycle
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -95,10 +94,7 @@ func (w *dataWorld) settle() {
 func (w *dataWorld) apply(a *Action) {
 	switch cc := w.find(a.Name); a.Do {
 	case Create:
-		cc = &v1alpha1.ComputeContract{}
-		if text, err := json.Marshal(ApplyConfiguration(w.d, a, false)); err != nil || json.Unmarshal(text, cc) != nil {
-			w.t.Fatalf("cannot convert the configuration of %s", a.Name)
-		}
+		cc = applied(w.t, w.d, a)
 		cc.UID, cc.CreationTimestamp = types.UID(fmt.Sprint("uid", len(w.guests))), metav1.NewTime(w.now)
 		cc.Status.Data = &v1alpha1.GuestDataStatus{}
 		w.set(cc, v1alpha1.ConditionPowerApplied, metav1.ConditionTrue, v1alpha1.ReasonPowerApplied)

@@ -1,10 +1,12 @@
 package lifecycle
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -111,4 +113,15 @@ func expect(t *testing.T, name, got, want string) {
 	if got != want {
 		t.Errorf("%s:\n got %s\nwant %s", name, got, want)
 	}
+}
+
+// applied returns the ComputeContract that a Create action applies.
+func applied(t require.TestingT, d *Deployment, a *Action) *v1alpha1.ComputeContract {
+	configuration, err := ApplyConfiguration(d, a, false)
+	require.NoError(t, err)
+	text, err := json.Marshal(configuration)
+	require.NoError(t, err)
+	cc := &v1alpha1.ComputeContract{}
+	require.NoError(t, json.Unmarshal(text, cc))
+	return cc
 }

@@ -41,7 +41,7 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 		if err != nil {
 			rest = failedBody{err}
 		}
-		if info.Subresource == "" && (info.Resource == "infras" || info.Resource == "ephemeralinfras") {
+		if info.Subresource == "" && mapperOf(info.Resource) != nil {
 			r = r.WithContext(deployment.WithBody(r.Context(), body))
 			if patch && patchesOnlyOwnership(body) {
 				r = r.WithContext(repostore.TrustView(r.Context()))

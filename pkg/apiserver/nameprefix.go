@@ -55,7 +55,8 @@ func admitDefaultRepo(ctx context.Context, resources map[string]rest.Storage, ob
 		return err
 	}
 	repos[home.Name] = home
-	for _, resource := range []string{"infracollections", "ephemeralinfracollections"} {
+	for _, k := range recordKinds {
+		resource := k.collectionResource
 		err := eachObject(ctx, resources[resource], func(collection runtime.Object) error {
 			name, spec := collectionSpec(collection)
 			if spec.NamePrefix == "" || !sameAccount(home, repos[spec.RepoRef.Name]) {

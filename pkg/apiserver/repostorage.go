@@ -31,13 +31,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 	"socialweb.computer/infra-apiserver/internal/storage/quota"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore"
-	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
-	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/record"
 )
 
 // repoStorage implements Storage. It stores deployments in atproto repositories through a
@@ -52,7 +49,6 @@ type repoStorage struct {
 	etcd     *clientv3.Client
 	options  *RepoOptions
 	host     *restclient.Config // nil if there is no host cluster
-	mappers  map[schema.GroupResource]mapping.Mapper
 	usage    *quota.Tracker
 	closeKCP func() // closes the connections to kcp; nil without kcp
 	recovery *recoveryapi.Server
@@ -66,13 +62,9 @@ var _ Storage = (*repoStorage)(nil)
 // etcd client.
 func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *restclient.Config, tracer trace.TracerProvider, limits quota.Limits, seal etcdstore.Sealer) *repoStorage {
 	replica, keys := string(uuid.NewUUID()), etcdstore.Keys{Etcd: etcd, Prefix: prefix}
-	mappers := map[schema.GroupResource]mapping.Mapper{
-		socialweb.Resource("infras"):          record.Infra(),
-		socialweb.Resource("ephemeralinfras"): record.EphemeralInfra(),
-	}
 	var views []string
-	for resource := range mappers {
-		views = append(views, resource.Resource)
+	for _, k := range recordKinds {
+		views = append(views, k.resource)
 	}
 	tracker := quota.New(quota.Config{Etcd: etcd, Prefix: prefix, Views: views, Limits: limits, Exempt: workspaces.Default})
 	safeguards := &recoveryapi.Server{Clock: clock.RealClock{}}
@@ -83,7 +75,6 @@ func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *
 		Locker:     etcdstore.Locker{Keys: keys},
 		leaseStore: leaseStore{etcdstore.Leases{Keys: keys}},
 		etcd:       etcd, options: o, host: host,
-		mappers:  mappers,
 		usage:    tracker,
 		recovery: safeguards,
 		handles:  atproto.NewHandles(o.identities()),
@@ -97,7 +88,7 @@ func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *
 func (s *repoStorage) Decorator(resource schema.GroupResource) generic.StorageDecorator {
 	s.usage.Add(resource.Resource)
 	inner := s.PlainDecorator()
-	if m := s.mappers[resource]; m != nil {
+	if m := mapperOf(resource.Resource); m != nil {
 		inner = s.Hub.Decorator(m)
 	}
 	if resource == hosting.Resource("manageddeployments") {
@@ -208,8 +199,8 @@ func (s *repoStorage) manager(loopback *restclient.Config) (m *repomanager.Manag
 		return market.NewNetwork(market.NetworkConfig{Identities: ids, Keys: keys, HTTP: client, Dialer: dialer})
 	}
 	collections := []string{lexicons.MarketExecutor}
-	for _, m := range s.mappers {
-		collections = append(collections, m.Collection())
+	for _, k := range recordKinds {
+		collections = append(collections, k.mapper.Collection())
 	}
 	config.Hub, config.All, config.For, config.Identities, config.Keys = s.Hub, all, forWorkspace, ids, keys
 	config.HostingFor = func(ws string) (hostingclient.Interface, error) {

@@ -19,7 +19,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/atprotorepo"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
-	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/infracollection"
 )
 
 // resources returns the resources of the group socialweb.computer by name.
@@ -55,11 +54,8 @@ func (c completedConfig) resources() (map[string]rest.Storage, error) {
 	}
 	c.installContracts(out)
 	c.installRecovery(out)
-	for resource, g := range map[string]execution.Gate{
-		"infracollections":          execution.ForInfraCollections(repos),
-		"ephemeralinfracollections": execution.ForEphemeralInfraCollections(repos),
-	} {
-		successors.Add(c.complete(g), out[resource].(rest.Lister))
+	for _, k := range recordKinds {
+		successors.Add(c.complete(k.gate(repos)), out[k.collectionResource].(rest.Lister))
 	}
 	return out, nil
 }
@@ -91,11 +87,6 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 		ws, _ := workspaces.From(ctx)
 		return ws != workspaces.Default
 	}}
-	infra, einfra := deployment.Infra(), deployment.EphemeralInfra()
-	infras, ephemeral := infracollection.InfraCollection(), infracollection.EphemeralInfraCollection()
-	infras.Admit = admitReferences("InfraCollection", admitNamePrefix("InfraCollection", made, c.admit(execution.ForInfraCollections(repos))))
-	ephemeral.Admit = admitReferences("EphemeralInfraCollection",
-		admitNamePrefix("EphemeralInfraCollection", made, c.admit(execution.ForEphemeralInfraCollections(repos))))
 	warner := guestwarning.Warner{Resources: made, HostCluster: c.generic.SharedInformerFactory != nil}
 	admit := func(ctx context.Context, obj, old runtime.Object) error {
 		err := secrets.Spec(deployment.SpecOf).Admit(reader)(ctx, obj, old)
@@ -106,22 +97,29 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 		}
 		return err
 	}
-	infra.Admit, einfra.Admit = admitReferences("Infra", admit), admitReferences("EphemeralInfra", admit)
-	if storage, ok := c.extra.Storage.(*repoStorage); ok && c.extra.ComputeContracts {
-		infra.BeforeUpdate = storage.recovery.KeepTombstone
+	var kinds []registry.Kind
+	for _, k := range recordKinds {
+		kind := k.kind()
+		kind.Admit = admitReferences(k.name, admit)
+		kind.EndedGuests = warner.Deployment
+		if storage, ok := c.extra.Storage.(*repoStorage); ok && c.extra.ComputeContracts && k.keepsTombstones {
+			kind.BeforeUpdate = storage.recovery.KeepTombstone
+		}
+		collection, name := k.collection(), k.name+"Collection"
+		collection.Admit = admitReferences(name, admitNamePrefix(name, made, c.admit(k.gate(repos))))
+		collection.EndedGuests = warner.Collection
+		kinds = append(kinds, kind, collection)
 	}
-	infra.EndedGuests, einfra.EndedGuests = warner.Deployment, warner.Deployment
-	infras.EndedGuests, ephemeral.EndedGuests = warner.Collection, warner.Collection
-	kinds := []registry.Kind{infra, einfra, infras, ephemeral}
 	if c.extra.ComputeContracts {
 		contract := computecontract.Kind(clock.RealClock{})
 		contract.Complete = recoveryapi.SetAdoptedStatus
 		contract.EndedGuests = warner.ComputeContract
 		contract.Admit = func(ctx context.Context, obj, old runtime.Object) error {
-			return secrets.AdmitContract(reader, map[string]secrets.Owner{
-				"Infra":          {Spec: deployment.SpecOf, Getter: made["infras"].(rest.Getter)},
-				"EphemeralInfra": {Spec: deployment.SpecOf, Getter: made["ephemeralinfras"].(rest.Getter)},
-			})(ctx, obj, old)
+			owners := map[string]secrets.Owner{}
+			for _, k := range recordKinds {
+				owners[k.name] = secrets.Owner{Spec: deployment.SpecOf, Getter: made[k.resource].(rest.Getter)}
+			}
+			return secrets.AdmitContract(reader, owners)(ctx, obj, old)
 		}
 		kinds = append(kinds, c.withHandles(contract))
 	}

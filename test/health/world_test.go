@@ -138,7 +138,9 @@ func (w *world) apply(a *lifecycle.Action) (wrote bool) {
 		w.updateStatus(w.object, func() { w.setStatus(status) })
 		return changed
 	case a.Do == lifecycle.Create:
-		manifest, err := json.Marshal(lifecycle.ApplyConfiguration(w.deployment(), a, false))
+		applied, err := lifecycle.ApplyConfiguration(w.deployment(), a, false)
+		must(w.t, err)
+		manifest, err := json.Marshal(applied)
 		must(w.t, err)
 		cc = &v1alpha1.ComputeContract{}
 		must(w.t, json.Unmarshal(manifest, cc))

@@ -169,7 +169,9 @@ func (a controllerAPI) ContractsOf(ctx context.Context, d *lifecycle.Deployment)
 }
 
 func (a controllerAPI) Create(ctx context.Context, d *lifecycle.Deployment, action *lifecycle.Action) error {
-	data, err := json.Marshal(lifecycle.ApplyConfiguration(d, action, false))
+	applied, err := lifecycle.ApplyConfiguration(d, action, false)
+	a.must(err)
+	data, err := json.Marshal(applied)
 	a.must(err)
 	c := &contract{Status: v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputePending}}
 	a.must(json.Unmarshal(data, c))

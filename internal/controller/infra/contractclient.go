@@ -72,7 +72,11 @@ func (c *apiClient) Create(ctx context.Context, d *lifecycle.Deployment, a *life
 	if err != nil {
 		return err
 	}
-	_, err = client.ComputeContracts().Apply(ctx, lifecycle.ApplyConfiguration(d, a, c.elsewhere()), metav1.ApplyOptions{FieldManager: lifecycle.FieldManager(d.UID)})
+	contract, err := lifecycle.ApplyConfiguration(d, a, c.elsewhere())
+	if err != nil {
+		return err
+	}
+	_, err = client.ComputeContracts().Apply(ctx, contract, metav1.ApplyOptions{FieldManager: lifecycle.FieldManager(d.UID)})
 	return err
 }
 

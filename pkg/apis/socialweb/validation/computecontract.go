@@ -1,12 +1,17 @@
 package validation
 
 import (
+	"reflect"
+	"slices"
+	"strings"
+
 	"k8s.io/apimachinery/pkg/api/equality"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // ValidateComputeContractCreate checks a new ComputeContract.
@@ -51,28 +56,26 @@ func (f specField) shown() any {
 	return printable.Value(displayValue(f.now))
 }
 
-// computeContractFields returns the immutable fields of the spec. These are all fields except
-// release, powerState, restartToken, onPowerOff, data, backup, dataRole and checks.
-func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField {
-	return []specField{
-		{name: "vmName", now: now.VMName, was: was.VMName},
-		{name: "bidderDids", now: now.BidderDIDs, was: was.BidderDIDs},
-		{name: "denyBidderDids", now: now.DenyBidderDIDs, was: was.DenyBidderDIDs},
-		{name: "sshAuthorizedKeys", now: now.SSHAuthorizedKeys, was: was.SSHAuthorizedKeys, hidden: true},
-		{name: "userData", now: now.UserData, was: was.UserData, hidden: true},
-		{name: "prepare", now: now.Prepare, was: was.Prepare, hidden: true},
-		{name: "policy", now: now.Policy, was: was.Policy},
-		{name: "policyArgs", now: now.PolicyArgs, was: was.PolicyArgs},
-		{name: "vmReadyTimeoutSec", now: now.VMReadyTimeoutSec, was: was.VMReadyTimeoutSec},
-		{name: "secretsRef", now: now.SecretsRef, was: was.SecretsRef},
-		{name: "resources", now: now.Resources, was: was.Resources},
-		{name: "image", now: now.Image, was: was.Image},
-		{name: "architecture", now: now.Architecture, was: was.Architecture},
-		{name: "isolation", now: now.Isolation, was: was.Isolation},
-		{name: "ports", now: now.Ports, was: was.Ports},
-		{name: "keepSeconds", now: now.KeepSeconds, was: was.KeepSeconds},
-		{name: "ttlSecondsAfterFinished", now: now.TTLSecondsAfterFinished, was: was.TTLSecondsAfterFinished},
+var (
+	// mutableFields are the fields of a ComputeContract's spec that can change.
+	mutableFields = []string{"release", "powerState", "restartToken", "onPowerOff", "data", "backup", "dataRole", "checks"}
+	// secretFields may contain a secret.
+	secretFields = []string{"sshAuthorizedKeys", "userData", "prepare"}
+)
+
+// computeContractFields returns the immutable fields of the spec.
+func computeContractFields(now, was *socialweb.ComputeContractSpec) (fields []specField) {
+	for f := range reflect.TypeFor[v1alpha1.ComputeContractSpec]().Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if slices.Contains(mutableFields, name) {
+			continue
+		}
+		valueIn := func(spec *socialweb.ComputeContractSpec) any {
+			return reflect.ValueOf(spec).Elem().FieldByName(f.Name).Interface()
+		}
+		fields = append(fields, specField{name: name, now: valueIn(now), was: valueIn(was), hidden: slices.Contains(secretFields, name)})
 	}
+	return fields
 }
 
 func validateComputeContractSpec(spec *socialweb.ComputeContractSpec, path *field.Path) field.ErrorList {

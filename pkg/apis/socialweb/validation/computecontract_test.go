@@ -144,6 +144,6 @@ func TestValidateComputeContractUpdate(t *testing.T) {
 	// Check that the cases cover spec.release and every immutable field.
 	s := newContract().Spec
 	if n := len(computeContractFields(&s, &s)) + 1; n != seen {
-		t.Errorf("the spec has %d such fields, but %d are tested", n, seen)
+		t.Errorf("the spec has %d such fields, but %d are tested: add a case for the new field to this test, or add that field to mutableFields", n, seen)
 	}
 }

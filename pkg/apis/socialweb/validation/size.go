@@ -10,54 +10,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// wireContract is a contract with the JSON field names of the record. Encoding it gives the size
-// that the contract has when it is sent to the PDS.
-type wireContract struct {
-	Name              string   `json:"name"`
-	State             string   `json:"state"`
-	VMName            string   `json:"vmName,omitempty"`
-	BidderDIDs        []string `json:"bidderDids,omitempty"`
-	DenyBidderDIDs    []string `json:"denyBidderDids,omitempty"`
-	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
-	UserData          string   `json:"userData,omitempty"`
-	Policy            string   `json:"policy,omitempty"`
-	PolicyArgs        []string `json:"policyArgs,omitempty"`
-	VMReadyTimeoutSec *int32   `json:"vmReadyTimeoutSec,omitempty"`
-	Image             string   `json:"image,omitempty"`
-	Architecture      string   `json:"architecture,omitempty"`
-	Isolation         string   `json:"isolation,omitempty"`
-	Replace           string   `json:"replace,omitempty"`
-	Ports             []any    `json:"ports,omitempty"`
-	PowerState        string   `json:"powerState,omitempty"`
-	RestartToken      string   `json:"restartToken,omitempty"`
-	OnPowerOff        string   `json:"onPowerOff,omitempty"`
-	KeepSeconds       *int32   `json:"keepSeconds,omitempty"`
-
-	Data *v1alpha1.ContractData `json:"data,omitempty"`
-}
-
-// wireContractStatus is a contract's status with the record's field names.
-type wireContractStatus struct {
-	Name    string `json:"name"`
-	Phase   string `json:"phase"`
-	Winner  string `json:"winner,omitempty"`
-	Receipt string `json:"receipt,omitempty"`
-	Message string `json:"message,omitempty"`
-}
-
-// wireChild is a collection's child with its JSON field names.
-type wireChild struct {
-	URI      string `json:"uri"`
-	Name     string `json:"name,omitempty"`
-	CID      string `json:"cid,omitempty"`
-	BoundBy  string `json:"boundBy,omitempty"`
-	Conflict string `json:"conflict,omitempty"`
-}
-
 // validateDeclarationSize limits the total size of the declaration. A record can be too large for
 // its PDS even if every field is within its own limit.
 func validateDeclarationSize(spec *socialweb.InfraSpec, path *field.Path) field.ErrorList {
-	contracts := make([]wireContract, len(spec.Contracts))
+	contracts := make([]v1alpha1.Contract, len(spec.Contracts))
 	for i := range spec.Contracts {
 		contracts[i] = wireOf(&spec.Contracts[i])
 	}
@@ -70,28 +26,19 @@ func validateRequestSize(c *socialweb.Contract, path *field.Path) field.ErrorLis
 	return validateSize(path, MaxDeclarationBytes, "the request", "shorten userData, keys and lists", wireOf(c))
 }
 
-func wireOf(c *socialweb.Contract) wireContract {
-	ports := make([]any, len(c.Ports))
-	for i, p := range c.Ports {
-		ports[i] = p
-	}
-	return wireContract{
-		Name: c.Name, State: string(c.State), VMName: c.VMName,
-		BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs,
-		SSHAuthorizedKeys: c.SSHAuthorizedKeys, UserData: c.UserData,
-		Policy: c.Policy, PolicyArgs: c.PolicyArgs, VMReadyTimeoutSec: c.VMReadyTimeoutSec, Image: c.Image, Replace: string(c.Replace), Ports: ports,
-		PowerState: string(c.PowerState), RestartToken: c.RestartToken, OnPowerOff: string(c.OnPowerOff), KeepSeconds: c.KeepSeconds,
-		Architecture: c.Architecture, Isolation: c.Isolation, Data: (*v1alpha1.ContractData)(c.Data),
-	}
+// wireOf returns a contract with the JSON field names of the record. Encoding it gives the size that counts toward the limit.
+func wireOf(c *socialweb.Contract) (wire v1alpha1.Contract) {
+	_ = v1alpha1.Convert_socialweb_Contract_To_v1alpha1_Contract(c, &wire, nil) // It only copies.
+	// If these fields counted, a record that a released version has written could become invalid.
+	wire.Resources, wire.ComputeKind = nil, ""
+	return wire
 }
 
 // validateStatusSize limits the total size of status.contracts.
 func validateStatusSize(contracts []socialweb.ContractStatus, path *field.Path) field.ErrorList {
-	wire := make([]wireContractStatus, len(contracts))
-	for i, c := range contracts {
-		wire[i] = wireContractStatus{
-			Name: c.Name, Phase: string(c.Phase), Winner: c.Winner, Receipt: c.Receipt, Message: c.Message,
-		}
+	wire := make([]v1alpha1.ContractStatus, len(contracts))
+	for i := range contracts {
+		_ = v1alpha1.Convert_socialweb_ContractStatus_To_v1alpha1_ContractStatus(&contracts[i], &wire[i], nil) // It only copies.
 	}
 	return validateSize(path, MaxStatusBytes, "the status", "shorten the messages", wire)
 }
@@ -99,9 +46,9 @@ func validateStatusSize(contracts []socialweb.ContractStatus, path *field.Path) 
 // validateChildrenSize limits the total size of status.children. Even a list within spec.maxItems
 // could exceed etcd's request limit.
 func validateChildrenSize(children []socialweb.CollectionChild, path *field.Path) field.ErrorList {
-	wire := make([]wireChild, len(children))
-	for i, c := range children {
-		wire[i] = wireChild{URI: c.URI, Name: c.Name, CID: c.CID, BoundBy: c.BoundBy, Conflict: string(c.Conflict)}
+	wire := make([]v1alpha1.CollectionChild, len(children))
+	for i := range children {
+		_ = v1alpha1.Convert_socialweb_CollectionChild_To_v1alpha1_CollectionChild(&children[i], &wire[i], nil) // It only copies.
 	}
 	return validateSize(path, MaxChildrenBytes, "the list", "list fewer children; status.items reports the total", wire)
 }

@@ -95,7 +95,9 @@ func judge(t *testing.T, facts []string) string {
 		}
 		decision := lifecycle.Decide(o)
 		if d.Status = decision.Status; cc.UID == "" && len(decision.Actions) > 0 {
-			text, err := json.Marshal(lifecycle.ApplyConfiguration(d, &decision.Actions[0], false))
+			applied, err := lifecycle.ApplyConfiguration(d, &decision.Actions[0], false)
+			require.NoError(t, err)
+			text, err := json.Marshal(applied)
 			require.NoError(t, cmp.Or(err, json.Unmarshal(text, cc)))
 			hold(cc, facts, since)
 		}

@@ -2,7 +2,6 @@ package record
 
 import (
 	"maps"
-	"math"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -12,8 +11,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
-
-var knownData = set("paths", "everySeconds", "keepDays", "maxPauseSeconds", "maxSize", "from", "prepare", "exclude", "restoreToken")
 
 // encodeData writes a contract's data to out.
 func encodeData(d *socialweb.ContractData, out map[string]any) {
@@ -56,32 +53,6 @@ func decodeData(contract map[string]any, path *field.Path) (*socialweb.ContractD
 		d.MaxSize = &q
 	}
 	return d, nil
-}
-
-// data checks the types of a contract's data.
-func (s *shape) data(contract map[string]any, path *field.Path) {
-	v, ok := contract["data"]
-	if !ok {
-		return
-	}
-	m, ok := v.(map[string]any)
-	if !ok {
-		s.add(invalidValue(path, v, "must be an object with paths, not "+kindOf(v)))
-		return
-	}
-	s.texts(m, "paths", path)
-	s.number(m, "everySeconds", path)
-	s.number(m, "maxPauseSeconds", path)
-	s.text(m, "maxSize", path)
-	s.text(m, "from", path)
-	s.text(m, "prepare", path)
-	s.texts(m, "exclude", path)
-	s.text(m, "restoreToken", path)
-	if days, ok := m["keepDays"]; ok {
-		if n, ok := days.(int64); !ok || n < math.MinInt32 || n > math.MaxInt32 {
-			s.add(invalidValue(path.Child("keepDays"), days, "must be a whole number of days, such as 30"))
-		}
-	}
 }
 
 // restoreUnknownData adds stored fields back to the data of an encoded contract. The stored value is

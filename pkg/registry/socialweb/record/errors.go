@@ -1,15 +1,14 @@
 package record
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
+	"socialweb.computer/infra-apiserver/internal/util/fieldpath"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
@@ -31,7 +30,7 @@ func mergeFaults(shape, rules field.ErrorList) field.ErrorList {
 			out = append(out, e)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *field.Error) int { return comparePaths(a.Field, b.Field) })
+	slices.SortStableFunc(out, func(a, b *field.Error) int { return fieldpath.Compare(a.Field, b.Field) })
 	return out
 }
 
@@ -39,21 +38,6 @@ func mergeFaults(shape, rules field.ErrorList) field.ErrorList {
 func covers(field, path string) bool {
 	rest, ok := strings.CutPrefix(path, field)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
-}
-
-// comparePaths orders paths such as contracts[2].name. It compares names as strings and indexes as
-// numbers.
-func comparePaths(a, b string) int {
-	split := func(r rune) bool { return r == '.' || r == '[' || r == ']' }
-	as, bs := strings.FieldsFunc(a, split), strings.FieldsFunc(b, split)
-	return slices.CompareFunc(as, bs, func(x, y string) int {
-		i, err1 := strconv.Atoi(x)
-		j, err2 := strconv.Atoi(y)
-		if err1 == nil && err2 == nil {
-			return cmp.Compare(i, j)
-		}
-		return cmp.Compare(x, y)
-	})
 }
 
 // invalid returns an error that lists the first few faults with their fields, and counts the rest.

@@ -79,47 +79,6 @@ func decodePorts(contract map[string]any) []socialweb.ContractPort {
 	return out
 }
 
-// guest checks the types of a contract's image, platform, resources and ports.
-func (s *shape) guest(m map[string]any, path *field.Path) {
-	s.text(m, "image", path)
-	s.text(m, "architecture", path)
-	s.text(m, "isolation", path)
-	if v, ok := m["resources"]; ok {
-		r, isObject := v.(map[string]any)
-		if !isObject {
-			s.add(invalidValue(path.Child("resources"), v, "must be an object with cpu, memory and storage, not "+kindOf(v)))
-		}
-		for _, key := range []string{"cpu", "memory", "storage"} {
-			s.text(r, key, path.Child("resources"))
-		}
-	}
-	v, ok := m["ports"]
-	if !ok {
-		return
-	}
-	list, ok := v.([]any)
-	if !ok {
-		s.add(invalidValue(path.Child("ports"), v, "must be a list, not "+kindOf(v)))
-		return
-	}
-	for i, e := range list {
-		at := path.Child("ports").Index(i)
-		p, ok := e.(map[string]any)
-		if !ok {
-			s.add(invalidValue(at, e, "must be an object with a name and a port, not "+kindOf(e)))
-			continue
-		}
-		s.text(p, "name", at)
-		if n, ok := p["port"].(int64); !ok {
-			s.add(invalidValue(at.Child("port"), p["port"], "must be a number from 1 to 65535"))
-		} else if n != int64(int32(n)) {
-			s.add(field.Invalid(at.Child("port"), n, "must be 1 to 65535"))
-		}
-	}
-}
-
-var knownResources, knownPort = set("cpu", "memory", "storage"), set("name", "port")
-
 // collectUnknownGuestFields adds the unknown fields of a contract's resources, data and ports to the
 // extra map. The unknown fields of a port are stored under the port's name. restoreUnknownFields
 // reverses this.

@@ -2,6 +2,9 @@ package record
 
 import (
 	"maps"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/lexicons"
 )
 
 // remainder contains the parts of a record that the API object cannot represent. Examples are the
@@ -21,10 +24,17 @@ type remainder struct {
 var (
 	knownFields    = set("$type", "description", "contracts", "status")
 	knownEphemeral = set("$type", "description", "contracts", "status", "ttlSeconds", "ttlSecondsAfterFinished", "endWhen")
-	knownContract  = set("name", "state", "vmName", "bidderDids", "denyBidderDids", "sshAuthorizedKeys",
-		"userData", "policy", "policyArgs", "vmReadyTimeoutSec", "resources", "image", "architecture", "isolation", "replace", "ports", "computeKind",
-		"powerState", "restartToken", "onPowerOff", "keepSeconds", "data")
+
+	knownContract  = knownIn(contractDef)
+	knownResources = knownIn(resourcesDef)
+	knownPort      = knownIn(portDef)
+	knownData      = knownIn(dataDef)
 )
+
+// knownIn returns the fields of a definition in the lexicon.
+func knownIn(def string) map[string]bool {
+	return set(slices.Collect(maps.Keys(lexicons.Properties(def)))...)
+}
 
 func set(keys ...string) map[string]bool {
 	out := make(map[string]bool, len(keys))

@@ -8,10 +8,24 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/lexicons"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
+
+// The definitions of a contract and its parts in the lexicon.
+const (
+	contractDef  = schemas.Infra + "#contract"
+	resourcesDef = schemas.Infra + "#resources"
+	portDef      = schemas.Infra + "#port"
+	dataDef      = schemas.Infra + "#data"
+)
+
+// mainFields says what each of those objects contains, for errors.
+var mainFields = map[string]string{
+	contractDef: " with a name and a state", resourcesDef: " with cpu, memory and storage", portDef: " with a name and a port", dataDef: " with paths",
+}
 
 // shapeFaults lists the fields of a record that have the wrong type or are missing. API validation
 // cannot detect these errors, and the lexicon validator reports only the first one.
@@ -43,7 +57,7 @@ func shapeFaults(collection string, record map[string]any) field.ErrorList {
 		s.add(invalidValue(path, v, "must be a list, not "+kindOf(v)))
 	case len(list) <= validation.MaxContracts: // API validation rejects a longer list without checking its items.
 		for i, e := range list {
-			s.contract(e, path.Index(i))
+			s.object(contractDef, e, path.Index(i))
 		}
 	}
 	return s.faults
@@ -54,22 +68,57 @@ type shape struct{ faults field.ErrorList }
 
 func (s *shape) add(e *field.Error) { s.faults = append(s.faults, e) }
 
-func (s *shape) contract(v any, path *field.Path) {
+// object checks a value against a definition in the lexicon.
+func (s *shape) object(def string, v any, path *field.Path) {
 	m, ok := v.(map[string]any)
 	if !ok {
-		s.add(invalidValue(path, v, "must be an object with a name and a state, not "+kindOf(v)))
+		s.add(invalidValue(path, v, "must be an object"+mainFields[def]+", not "+kindOf(v)))
 		return
 	}
-	for _, key := range []string{"name", "state", "vmName", "userData", "policy", "replace", "computeKind", "powerState", "restartToken", "onPowerOff"} {
-		s.text(m, key, path)
+	for key, p := range lexicons.Properties(def) {
+		value, present := m[key]
+		switch {
+		case def == portDef && key == "port":
+			s.port(value, path.Child(key))
+		case !present:
+		case def == dataDef && key == "keepDays":
+			s.days(value, path.Child(key))
+		case p.Type == "object" && p.List:
+			s.objects(p.Ref, value, path.Child(key))
+		case p.Type == "object":
+			s.object(p.Ref, value, path.Child(key))
+		case p.Type == "string" && p.List:
+			s.texts(m, key, path)
+		case p.Type == "string":
+			s.text(m, key, path)
+		case p.Type == "integer" && !p.List:
+			s.number(m, key, path)
+		}
 	}
-	for _, key := range []string{"bidderDids", "denyBidderDids", "sshAuthorizedKeys", "policyArgs"} {
-		s.texts(m, key, path)
+}
+
+func (s *shape) objects(def string, v any, path *field.Path) {
+	list, ok := v.([]any)
+	if !ok {
+		s.add(invalidValue(path, v, "must be a list, not "+kindOf(v)))
 	}
-	s.number(m, "vmReadyTimeoutSec", path)
-	s.number(m, "keepSeconds", path)
-	s.guest(m, path)
-	s.data(m, path.Child("data"))
+	for i, item := range list {
+		s.object(def, item, path.Index(i))
+	}
+}
+
+func (s *shape) port(v any, path *field.Path) {
+	if n, ok := v.(int64); !ok {
+		s.add(invalidValue(path, v, "must be a number from 1 to 65535"))
+	} else if n != int64(int32(n)) {
+		s.add(field.Invalid(path, n, "must be 1 to 65535"))
+	}
+}
+
+func (s *shape) days(v any, path *field.Path) {
+	if n, ok := v.(int64); !ok || n != int64(int32(n)) {
+		s.add(invalidValue(path, v, "must be a whole number of days, such as 30"))
+	}
 }
 
 func (s *shape) text(m map[string]any, key string, path *field.Path) {
