@@ -16,7 +16,7 @@ The exception is failed user data, which always decides the health, because only
 - *Ready* names the objects whose condition Ready becomes False: only the deployment, or both it and the ComputeContract. A stop that you have requested changes only the state.
 - *Health* is the condition, Reconciling or Stalled, for which Helm and Flux wait.
 - *State* is what ` + "`kubectl infra list`" + ` shows, unless the guest is being moved or its host has given notice.
-- *Problem* is what [` + "`kubectl infra status`" + `](../health.md) shows, under the name of the condition's reason. It shows at most one problem of each group. [Checks](../checks.md#results) says when ChecksPending is a problem.
+- *Problem* is what [` + "`kubectl infra status`" + `](../health.md) shows, under the name of the condition's reason. It shows at most one problem of each group. [Checks](../health.md#results-of-checks) says when ChecksPending is a problem.
 
 | Condition | Written by | Ready | Health | State | Problem | Remedy |
 |---|---|---|---|---|---|---|

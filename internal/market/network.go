@@ -53,6 +53,8 @@ type Network struct {
 	budgets *budget.Registry
 	refused *lru.Cache // set of DIDs; see AddressRefused
 	proofs  proofCache
+	// directoryChecks maps a DID to its last directoryCheck.
+	directoryChecks *lru.Cache
 	// jetstreamOutages counts the calls of FollowEverybody whose Jetstream is down.
 	jetstreamOutages atomic.Int32
 
@@ -84,7 +86,7 @@ func NewNetwork(c NetworkConfig) *Network {
 	}
 	return &Network{
 		NetworkConfig: c, budgets: budget.NewRegistry(budget.Options{Clock: c.Clock}), refused: lru.New(maxRefused),
-		proofs:   proofCache{entries: lru.New(maxProofs)},
+		proofs: proofCache{entries: lru.New(maxProofs)}, directoryChecks: lru.New(maxDirectoryChecks),
 		accounts: map[string]*accountLocation{}, streams: streams{running: map[string]*stream{}},
 	}
 }
@@ -118,29 +120,30 @@ func (n *Network) read(ctx context.Context, did string, key atproto.Key, fresh b
 	return r, err
 }
 
-// ReadEach reads a record from several accounts concurrently. The result omits accounts that did
-// not respond. A nil value means that the account's PDS proved that the record does not exist.
-func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record {
+// ReadEach reads a record from several accounts concurrently. Each account appears in one of the
+// two results. A nil record means that the account's PDS proved that the record does not exist.
+func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) (found map[string]*atproto.Record, failed map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, readEachTimeout)
 	defer cancel()
-	var mu sync.Mutex // guards found
-	found := make(map[string]*atproto.Record, len(dids))
+	var mu sync.Mutex // guards found and failed
+	found, failed = map[string]*atproto.Record{}, map[string]error{}
 	var readers errgroup.Group
 	readers.SetLimit(maxConcurrentReads)
 	for _, did := range dids {
 		readers.Go(func() error {
 			r, err := n.Read(ctx, did, key)
-			if err != nil {
-				return nil // one unavailable account must not fail the other reads
-			}
 			mu.Lock()
 			defer mu.Unlock()
-			found[did] = r
-			return nil
+			if err != nil {
+				failed[did] = err
+			} else {
+				found[did] = r
+			}
+			return nil // one unavailable account must not fail the other reads
 		})
 	}
 	_ = readers.Wait() // the readers return no errors
-	return found
+	return found, failed
 }
 
 // List returns the records of an account's collection, as a map from record key to record. The

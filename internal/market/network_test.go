@@ -87,8 +87,8 @@ func TestNetwork(t *testing.T) {
 	// ReadEach omits an account whose PDS is unavailable. The failure starts a backoff. During the
 	// backoff, reads fail without sending a request.
 	sent.down.Store(true)
-	if each := n.ReadEach(t.Context(), []string{alice.DID}, key); len(each) > 0 {
-		t.Errorf("ReadEach during an outage = %v, want no results", each)
+	if each, failed := n.ReadEach(t.Context(), []string{alice.DID}, key); len(each) > 0 || !errors.Is(failed[alice.DID], atproto.ErrUnavailable) {
+		t.Errorf("ReadEach during an outage = %v, %v, want only ErrUnavailable", each, failed)
 	}
 	before := sent.sent.Load()
 	if _, err := n.ReadFresh(t.Context(), alice.DID, key); !errors.Is(err, atproto.ErrUnavailable) || sent.sent.Load() != before {
@@ -96,7 +96,7 @@ func TestNetwork(t *testing.T) {
 	}
 	sent.down.Store(false)
 	clock.Step(time.Minute)
-	if each := n.ReadEach(t.Context(), []string{alice.DID, "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"}, key); len(each) != 1 || each[alice.DID].CID != cid {
+	if each, _ := n.ReadEach(t.Context(), []string{alice.DID, "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"}, key); len(each) != 1 || each[alice.DID].CID != cid {
 		t.Errorf("ReadEach after the outage = %v, want only alice's record", each)
 	}
 }
@@ -117,8 +117,8 @@ func TestReadAfterAnOutage(t *testing.T) {
 	<-notified // the first notification means that the stream is connected
 	key := atproto.Key{Collection: lexicons.MarketRequester, RKey: "holder"}
 	sent.down.Store(true)
-	if each := n.ReadEach(t.Context(), []string{alice.DID}, key); len(each) > 0 {
-		t.Errorf("ReadEach during an outage = %v, want no results", each)
+	if each, failed := n.ReadEach(t.Context(), []string{alice.DID}, key); len(each) > 0 || !errors.Is(failed[alice.DID], atproto.ErrUnavailable) {
+		t.Errorf("ReadEach during an outage = %v, %v, want only ErrUnavailable", each, failed)
 	}
 	sent.down.Store(false)
 	term := 604800

@@ -36,6 +36,14 @@ func (s Subject) ofContract(cc *v1alpha1.ComputeContract, now time.Time) []Probl
 	return append(found(service, data, s.firstMatch(contractRules, conditions, now)), s.pendingUpdates(conditions, now)...)
 }
 
+// outage returns the service of the network that fails a contract, or nil. The contract may be nil.
+func (s Subject) outage(cc *v1alpha1.ComputeContract, now time.Time) *Problem {
+	if cc == nil || cc.Status.Phase.Finished() {
+		return nil
+	}
+	return s.firstMatch(outageRules, cc.Status.Conditions, now)
+}
+
 // reported returns the problems that the agent of a running guest has reported. The contract may be nil.
 func (s Subject) reported(cc *v1alpha1.ComputeContract, now time.Time) (problems []Problem) {
 	if cc == nil || compute.Departing(cc) || compute.StoppedOrStopping(cc) {
@@ -112,7 +120,7 @@ func (s Subject) notice(cc *v1alpha1.ComputeContract) *Problem {
 
 // ofUnowned returns the problems of a ComputeContract that belongs to no deployment.
 func (s Subject) ofUnowned(cc *v1alpha1.ComputeContract, now time.Time) []Problem {
-	problems := slices.Concat(s.ofContract(cc, now), found(s.notice(cc)), s.reported(cc, now))
+	problems := slices.Concat(s.ofContract(cc, now), found(s.notice(cc), s.outage(cc, now)), s.reported(cc, now))
 	for i := range problems {
 		if problems[i].replaces {
 			problems[i].Remedy += recreateRemedy

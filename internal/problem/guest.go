@@ -49,7 +49,7 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 			subject := Subject{d.GuestName(v.Contract, shadowed), d.Kind.Name, d.Name, v.Contract}
 			g := guest{subject, d, v.Status(), v.Current, v.Replacement, now, w.Offers}
 			if !slices.ContainsFunc(losses, g.isLostBy) {
-				problems = slices.Concat(problems, g.problems(), g.reported(g.current, now))
+				problems = slices.Concat(problems, g.problems(), g.reported(g.current, now), found(g.outage(g.current, now), g.outage(g.replacement, now)))
 			}
 		}
 	}
@@ -256,7 +256,7 @@ func (g *guest) missingGuest() *Problem {
 		return nil
 	}
 	var p *Problem
-	switch state := g.status.State; {
+	switch state, outage := g.status.State, g.outage(g.current, g.now); {
 	case state == v1alpha1.GuestOnHold || d.Meta.DeletionTimestamp != nil:
 		return nil
 	case state == v1alpha1.GuestEnded && d.Kind != view.Infras:
@@ -271,6 +271,8 @@ func (g *guest) missingGuest() *Problem {
 	case g.hasFinished():
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and request the contract again after staging it", "stage NAME")
 		p.Then = [][]string{g.command("request NAME")}
+	case g.findsNoHost(g.current) && outage != nil && !g.endedFirst():
+		p = g.problem(ReasonNoGuest, Critical, outage.Remedy, "")
 	case compute.DeclaresData(g.current) && compute.NobodyCanBid(g.current):
 		p = g.problem(ReasonNoGuest, Critical, "Choose a host that may receive the data", "move NAME --to HOST")
 	case g.findsNoHost(g.current) && g.endedFirst():

@@ -53,6 +53,7 @@ func guestRules(group fault.Group) (rules []rule) {
 var (
 	offlineRules, serviceRules = guestRules(fault.Offline), guestRules(fault.Service)
 	dataRules, contractRules   = guestRules(fault.Data), guestRules(fault.Contract)
+	outageRules                = guestRules(fault.Outage)
 	updateRules                = [][]rule{
 		guestRules(v1alpha1.ConditionKeysCurrent), guestRules(v1alpha1.ConditionConnectionsCurrent), guestRules(v1alpha1.ConditionSecretCurrent),
 	}

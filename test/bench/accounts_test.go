@@ -151,15 +151,19 @@ func BenchmarkBusyPDS(b *testing.B) {
 	without.awaitChoice(b)
 	with.bytes.Store(0)
 	without.bytes.Store(0)
+	quiet.bytes.Store(0)
 	time.Sleep(*idleWindow)
-	for i, bytes := range []int64{with.bytes.Load(), without.bytes.Load()} {
-		daily := float64(bytes) * (24 * time.Hour).Seconds() / idleWindow.Seconds()
+	idleRow := func(n *neighborhood, pdses, where string) {
+		daily := float64(n.bytes.Load()) * (24 * time.Hour).Seconds() / idleWindow.Seconds()
 		addAccountRow(b, measure.Row{
-			What: fmt.Sprintf("Idle traffic of a host with %d allowed accounts on busy PDSes, %s a Jetstream", allowedAccounts, []string{"with", "without"}[i]),
+			What: fmt.Sprintf("Idle traffic of a host with %d allowed accounts on %s", allowedAccounts, pdses),
 			Ours: fmt.Sprintf("%.0f MB a day", daily/1e6), Theirs: "the budget: 100 MB", Ratio: daily / dailyBytes, Goal: "≤ 1",
-			Where: "one getLatestCommit for each account every 25 s",
+			Where: where + ", and one lookup of its DID every five minutes",
 		})
 	}
+	idleRow(with, "busy PDSes, with a Jetstream", "one getLatestCommit for each account every 25 s")
+	idleRow(without, "busy PDSes, without a Jetstream", "one getLatestCommit for each account every 25 s")
+	idleRow(quiet, "quiet PDSes", "one getLatestCommit for each account every five minutes")
 
 	all := []*neighborhood{quiet, with, without}
 	for _, n := range all {

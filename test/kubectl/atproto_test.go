@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
 	"socialweb.computer/infra-apiserver/internal/testutil/testneed"
+	"socialweb.computer/infra-apiserver/internal/testutil/testtranscript"
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
@@ -18,7 +19,9 @@ const atprotoPage = "../../docs/atproto.md"
 func TestAtprotoPageTranscripts(t *testing.T) {
 	t.Parallel()
 	testneed.Programs(t, "curl", "jq")
-	followPage(t, atprotoPage, t.TempDir())
+	checkout := t.TempDir()
+	shell := testtranscript.Shell{Dir: checkout, Env: startWithGuests(t, checkout).Command(t.Context()).Env}
+	testtranscript.Walkthrough(t, "../../README.md").Then(testtranscript.Read(t, atprotoPage, "")).Follow(t, shell)
 }
 
 // An OAuth session can write only the collections in its scopes, so they include those without a lexicon.

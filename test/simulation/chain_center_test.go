@@ -91,6 +91,9 @@ func (h *center) restart() {
 			}
 		},
 	})
+	if h.internet != nil {
+		h.internet.connectBidder(h)
+	}
 	launch(h.bidder, h.bids.Reconcile)
 	keys := func(yield func(hosting.Key) bool) {
 		for _, d := range sortedValues(h.deployments.items) {

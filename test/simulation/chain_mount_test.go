@@ -33,6 +33,9 @@ const (
 	taskRepo   = "/repo"
 )
 
+// reasonOwnPDS is the reason of an AtprotoRepo whose PDS does not serve the account.
+const reasonOwnPDS = "Unavailable"
+
 var errRolledBack = apierrors.NewServiceUnavailable("the repository's revision went back")
 
 // mount holds an API server's in-memory state for a repository. A restart discards this
@@ -295,6 +298,8 @@ func (m *mount) reconcileRepo() error {
 			condition := metav1.Condition{Type: kind, Status: metav1.ConditionFalse}
 			if value {
 				condition.Status = metav1.ConditionTrue
+			} else if kind == v1alpha1.ConditionReachable {
+				condition.Reason = reasonOwnPDS
 			}
 			meta.SetStatusCondition(&status.Conditions, condition)
 		}

@@ -110,12 +110,21 @@ func (p *pds) commit(key atproto.Key, value map[string]any) {
 	case lexicons.MarketExecutor:
 		p.note("  executor: %.8s", value["holder"])
 	}
+	if p.chain.internet != nil {
+		p.chain.internet.commit(p.did, key, value)
+	}
 	p.announce(key)
 }
 
 // announce sends an event to all subscribers. If the key is the zero value, the event signals that
 // earlier events may have been missed.
 func (p *pds) announce(key atproto.Key) {
+	if p.chain.internet != nil { // Other installations depend on the real event sources.
+		if p == p.chain.alice {
+			p.chain.sites[0].mount.receiveEvent(key)
+		}
+		return
+	}
 	for _, s := range p.chain.sites {
 		s.receive(p, key)
 	}

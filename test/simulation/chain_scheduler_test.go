@@ -27,6 +27,8 @@ type chain struct {
 	data dataOracle
 	// roleChanges counts the changes of dataRole.
 	roleChanges int
+	// internet is nil unless the controllers read other accounts through the real network code.
+	internet *internet
 }
 
 // violation is the panic value that ends a simulation.
@@ -43,6 +45,18 @@ func (c *chain) must(err error) {
 // simulate runs a script against one requesting installation and two hosts. It returns the violated
 // invariant, if any, and the history.
 func simulate(script func(*chain)) (failure violation, history []string) {
+	return simulateEmpty(func(c *chain) {
+		c.alice = c.newPDS("alice.test")
+		c.addCenter("hugo.test")
+		c.addCenter("ines.test")
+		c.addSite()
+		c.settle(time.Second)
+		script(c)
+	})
+}
+
+// simulateEmpty is like simulate, but the script must add the accounts and installations.
+func simulateEmpty(script func(*chain)) (failure violation, history []string) {
 	c := &chain{world: newWorld(nil), random: rand.New(rand.NewPCG(0, 0)), oracle: newOracle()}
 	c.fail, c.data.storage = c.violate, teststorage.NewMemory()
 	defer func() {
@@ -57,11 +71,6 @@ func simulate(script func(*chain)) (failure violation, history []string) {
 			p.abort()
 		}
 	}()
-	c.alice = c.newPDS("alice.test")
-	c.addCenter("hugo.test")
-	c.addCenter("ines.test")
-	c.addSite()
-	c.settle(time.Second)
 	script(c)
 	return "", nil
 }

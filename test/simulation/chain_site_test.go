@@ -129,14 +129,18 @@ func (s *site) restartControllers() {
 	}
 	s.clock.awakeSince = s.now
 	launch(s.controller, inWorldTime(s.clock, infra.NewReconciler(controllerAPI{s}, controllerCache{s}, s.clock)))
-	launch(s.requester, inWorldTime(s.clock, requester.NewReconciler(&requester.Environment{
+	requests := requester.NewReconciler(&requester.Environment{
 		API: requesterAPI{s}, Remote: &network{world: s.world, places: map[string]place{}}, Guests: s, Rules: rules, Clock: s.clock,
 		Reachable: s.reachable, Failure: s.failure,
 		AwakeSince: func() time.Time { return s.clock.awakeSince },
 		Follow:     func(k requester.Key, rkey string, dids []string) { s.follows[k] = followed{rkey, dids} },
 		Enqueue:    func(k requester.Key) { s.requester.enqueue(k) },
 		Poller:     &market.Poller[requester.Key]{},
-	}).Reconcile))
+	})
+	if s.internet != nil {
+		s.internet.connectRequester(s, requests)
+	}
+	launch(s.requester, inWorldTime(s.clock, requests.Reconcile))
 	s.launchBackups()
 	s.launchHealth()
 	s.enqueueAll()

@@ -203,14 +203,17 @@ func (n *network) ReadFresh(ctx context.Context, did string, key atproto.Key) (o
 	return out, err
 }
 
-func (n *network) ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record {
-	out := map[string]*atproto.Record{}
+func (n *network) ReadEach(ctx context.Context, dids []string, key atproto.Key) (found map[string]*atproto.Record, failed map[string]error) {
+	found, failed = map[string]*atproto.Record{}, map[string]error{}
 	for _, did := range dids {
-		if rec, err := n.Read(ctx, did, key); err == nil {
-			out[did] = rec
+		rec, err := n.Read(ctx, did, key)
+		if err != nil {
+			failed[did] = err
+			continue
 		}
+		found[did] = rec
 	}
-	return out
+	return found, failed
 }
 
 func (n *network) List(ctx context.Context, did, collection string) (out map[string]*atproto.Record, err error) {

@@ -72,8 +72,12 @@ func sshKey(n int) string {
 	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
 }
 
+// account returns the account with a DID, or with the did:web of a host name.
 func (w *world) account(name string) *account {
-	did := "did:web:" + name
+	did := name
+	if !strings.HasPrefix(name, "did:") {
+		did = "did:web:" + name
+	}
 	if w.accounts[did] == nil {
 		w.accounts[did] = &account{world: w, did: did, homes: []records{{}}}
 	}

@@ -60,15 +60,7 @@ func (c *apiClient) Offers(workspace string) (out []*v1alpha1.ComputeOffer) {
 
 // Guests implements API.
 func (c *apiClient) Guests(k Key) []*v1alpha1.ManagedDeployment {
-	found, err := c.deployments.GetIndexer().ByIndex(indexOffer, k.Workspace+"/"+k.Offer)
-	if err != nil {
-		return nil // unreachable: the index exists
-	}
-	out := make([]*v1alpha1.ManagedDeployment, len(found))
-	for i := range found {
-		out[i] = found[i].(*v1alpha1.ManagedDeployment)
-	}
-	return out
+	return framework.ByIndex[*v1alpha1.ManagedDeployment](c.deployments, indexOffer, k.Workspace+"/"+k.Offer)
 }
 
 // Deployment implements API.

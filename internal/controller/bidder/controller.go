@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -15,11 +14,9 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/market"
-	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -56,13 +53,8 @@ type Controller struct {
 	api        *apiClient
 	runner     *framework.Runner[Key]
 	reconciler *Reconciler
-	network    *market.Network
+	followers  *Followers
 	vouches    *market.Vouches
-
-	mu        sync.Mutex // guards the fields below
-	base      context.Context
-	following map[Key]context.CancelFunc // by offer and requester
-	wg        sync.WaitGroup
 }
 
 // New returns a Controller. It does not contact the server.
@@ -83,7 +75,7 @@ func New(c Config) (*Controller, error) {
 	}
 	ctrl := &Controller{
 		informers: informers,
-		runner:    framework.NewRunner[Key]("infra_bidder", c.Workers, c.Clock), network: c.Network, following: map[Key]context.CancelFunc{},
+		runner:    framework.NewRunner[Key]("infra_bidder", c.Workers, c.Clock),
 	}
 	ctrl.api = &apiClient{clients: clients, offers: informers.ComputeOffers(), deployments: informers.ManagedDeployments()}
 	if err := ctrl.api.deployments.AddIndexers(cache.Indexers{indexOffer: byOffer}); err != nil {
@@ -91,11 +83,11 @@ func New(c Config) (*Controller, error) {
 	}
 	ctrl.vouches = market.NewVouches(c.Network, ctrl.Refresh)
 	ctrl.reconciler = NewReconciler(&Environment{
-		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
-		NamedOnly: c.Network.Jetstream == "", JetstreamDown: c.Network.JetstreamDown, DirectoryDown: c.Network.DirectoryDown,
+		API: ctrl.api, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) },
 		Warning: c.Warning, Vouches: ctrl.vouches.Of, Unreachable: c.Unreachable,
 		Poller: &market.Poller[Key]{}, Parallel: parallel, AwakeSince: ctrl.runner.Awake.Since, AccountInterval: accountInterval,
 	})
+	ctrl.followers = Connect(ctrl.reconciler, c.Network)
 	return ctrl, nil
 }
 
@@ -114,10 +106,8 @@ func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 // Call it only once.
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-bidder"))
-	c.mu.Lock()
-	c.base = ctx
-	c.mu.Unlock()
-	defer c.wg.Wait()
+	stop := c.followers.Start(ctx)
+	defer stop()
 	handler := cache.ResourceEventHandlerFuncs{AddFunc: c.added, DeleteFunc: c.changed, UpdateFunc: func(old, current any) {
 		if isRelevantUpdate(old, current) {
 			c.changed(current)
@@ -202,10 +192,7 @@ func (c *Controller) added(o any) {
 // changed handles a change to an object. For an offer, it enqueues the offer. For a deployment, it
 // enqueues the deployment's offer and request.
 func (c *Controller) changed(o any) {
-	if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
-		o = gone.Obj
-	}
-	switch o := o.(type) {
+	switch o := framework.LastKnown(o).(type) {
 	case *v1alpha1.ComputeOffer:
 		c.runner.Queue.Add(Key{Workspace: framework.WorkspaceOf(o), Offer: o.Name})
 	case *v1alpha1.ManagedDeployment:
@@ -229,55 +216,4 @@ func (c *Controller) changed(o any) {
 			c.runner.Queue.Add(k)
 		}
 	}
-}
-
-// follow sets the requesters whose events an offer receives. The list may include Anyone.
-func (c *Controller) follow(offer Key, dids []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for k, stop := range maps.Clone(c.following) {
-		if k.Workspace == offer.Workspace && k.Offer == offer.Offer && !slices.Contains(dids, k.Requester) {
-			stop()
-			delete(c.following, k)
-		}
-	}
-	for _, did := range dids {
-		k := Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: did}
-		if c.following[k] != nil || c.base.Err() != nil {
-			continue
-		}
-		ctx, stop := context.WithCancel(c.base)
-		c.following[k] = stop
-		c.wg.Go(func() {
-			defer stop()
-			if did == Anyone {
-				c.followEverybody(ctx, offer)
-				return
-			}
-			c.runner.Queue.Add(k) // a stream that cannot connect reports nothing
-			c.network.Follow(ctx, did, func(changed atproto.Key) {
-				if changed.Collection == lexicons.MarketRequester {
-					c.reconciler.heartbeatChanged(k)
-				}
-				if changed.RKey != "" && changed.Collection != lexicons.MarketRFP && changed.Collection != lexicons.MarketAward {
-					return // The record is a heartbeat, or the account wrote it as a bidder.
-				}
-				k := k
-				k.RKey = changed.RKey // an empty key resyncs the account
-				c.runner.Queue.Add(k)
-			})
-		})
-	}
-}
-
-// followEverybody enqueues the requests of all accounts for an offer. It ignores missed events,
-// because the offer also follows each of its tenants.
-func (c *Controller) followEverybody(ctx context.Context, offer Key) {
-	c.network.FollowEverybody(ctx, func(did string, changed atproto.Key) {
-		if changed.RKey != "" {
-			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: did, RKey: changed.RKey})
-		} else if did == "" { // The Jetstream has failed or returned.
-			c.runner.Queue.Add(offer)
-		}
-	}, lexicons.MarketRFP, lexicons.MarketAward)
 }

@@ -176,6 +176,9 @@ func TestMissingHeartbeatDeletesAGuestOnlyAfterNotice(t *testing.T) {
 		"no heartbeat":          {func(s *Observed) { s.Remote.Heartbeat = nil }, "the requester has no heartbeat", 30 * 24 * time.Hour},
 		"stale heartbeat": {func(s *Observed) { s.Remote.Heartbeat.Value.RefreshedAt = "2026-11-20T00:00:00Z" },
 			"the requester has sent no heartbeat since 2026-11-20T00:00:00Z", 8 * 24 * time.Hour},
+		"stale heartbeat while the directory is down": {func(s *Observed) {
+			s.Remote.Heartbeat.Value.RefreshedAt, s.Remote.MayHaveMoved = "2026-11-20T00:00:00Z", true
+		}, "the requester's repository is unreachable", 30 * 24 * time.Hour},
 		"heartbeat in the future": {func(s *Observed) { s.Remote.Heartbeat.Value.RefreshedAt = "2036-11-20T00:00:00Z" },
 			"the requester has sent no heartbeat since 2036-11-20T00:00:00Z", 8 * 24 * time.Hour},
 	} {

@@ -89,6 +89,7 @@ func (r *requestReconciler) observeRequester(ctx context.Context, k Key, s *Obse
 	if s.Receipt == nil {
 		return h
 	}
+	h.MayHaveMoved = r.DirectoryDown != nil && r.DirectoryDown(k.Requester)
 	if why, _ := s.livenessProblem(h); s.tracksLiveness() || s.Deployment != nil && why != "" {
 		h.Since = r.liveness.record(k, s.Now, why)
 	}

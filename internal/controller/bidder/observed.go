@@ -51,6 +51,8 @@ type RequesterState struct {
 	// Heartbeat is the heartbeat record of the installation that holds the award. It is read only
 	// if a guest exists.
 	Heartbeat *Record[socialweb.MarketRequester]
+	// MayHaveMoved is true while the directory is down. The records may then be a stale copy at a former PDS.
+	MayHaveMoved bool
 	// Since is the time at which the current liveness problem was first observed. If the host woke
 	// from sleep later, Since is the time of the wake-up instead. The field is valid only if
 	// tracksLiveness returns true.

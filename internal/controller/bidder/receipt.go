@@ -24,6 +24,9 @@ const (
 	maxOutageBackoff = 15 * time.Minute
 )
 
+// reasonUnreachable is the public reason of a notice to a requester whose current records are unknown.
+const reasonUnreachable = "the requester's repository is unreachable"
+
 // young reports whether the time since the guest was claimed is shorter than livenessGrace.
 func (s *Observed) young() bool {
 	at, err := time.Parse(time.RFC3339, s.Receipt.Value.CreatedAt)
@@ -67,7 +70,7 @@ func (s *Observed) livenessProblem(h *RequesterState) (why string, timeout time.
 	case s.young():
 		return "", 0
 	case h.Err != nil:
-		return "the requester's repository is unreachable", unheard
+		return reasonUnreachable, unheard
 	case h.Award == nil || !market.Same(h.Award.Value.Bid, s.bidOf()):
 		return "the requester has no award for the guest", unheard
 	case h.Heartbeat == nil:
@@ -78,6 +81,9 @@ func (s *Observed) livenessProblem(h *RequesterState) (why string, timeout time.
 	at, err := time.Parse(time.RFC3339, heartbeat.RefreshedAt)
 	if err == nil && s.Now.Sub(at).Abs() < term/2 {
 		return "", 0
+	}
+	if h.MayHaveMoved {
+		return reasonUnreachable, max(unheard, term+noticePeriod)
 	}
 	return "the requester has sent no heartbeat since " + heartbeat.RefreshedAt, term + noticePeriod
 }
@@ -193,7 +199,7 @@ func (s *Observed) setEnded(g *v1alpha1.GuestStatus) Decision {
 // reason in a receipt changes, the notice period starts over. Therefore, add a pair here when you
 // reword a reason in livenessProblem.
 var legacyReasons = strings.NewReplacer(
-	"the requester can't be read", "the requester's repository is unreachable",
+	"the requester can't be read", reasonUnreachable,
 	"the requester has no award for it", "the requester has no award for the guest",
 	"the requester has no sign of life", "the requester has no heartbeat",
 	"the requester gives no sign of life since ", "the requester has sent no heartbeat since ",

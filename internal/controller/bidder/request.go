@@ -2,7 +2,6 @@ package bidder
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -60,7 +59,8 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		r.report(k, "")
 		r.backoff.reset(k)
 		r.reportTenant(k, "")
-		return r.Poller.Requeue(k, r.Clock.Now(), r.pollForAward(k, o, time.Time{})), nil
+		now := r.Clock.Now()
+		return r.Poller.Requeue(k, now, now.Add(firstAwardPoll)), nil
 	}
 	s, err := r.observe(ctx, k, o, own)
 	if err != nil {
@@ -90,13 +90,13 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		r.reportTenant(k, outage)
 		switch {
 		case n.Retry && outage != "":
-			return r.backoff.between(k, s.Now, time.Second, maxOutageBackoff), nil
+			return r.backoff.between(k, s.Now, time.Second, longestBackoff(outage)), nil
 		case n.Retry:
 			return r.backoff.next(k, s.Now), nil
 		case s.Deployment != nil && s.Remote != nil && s.Remote.Err != nil:
 			// Retry soon, so that a release is not missed. A release event may have triggered this
 			// reconcile, and that event will not be delivered again.
-			if retry := r.backoff.between(k, s.Now, time.Second, maxOutageBackoff); n.RequeueAt.IsZero() || retry.Before(n.RequeueAt) {
+			if retry := r.backoff.between(k, s.Now, time.Second, longestBackoff(outage)); n.RequeueAt.IsZero() || retry.Before(n.RequeueAt) {
 				return retry, nil
 			}
 			return n.RequeueAt, nil
@@ -105,8 +105,9 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		if n.Declined && !r.declined.add(k, since) {
 			return s.Now, nil
 		}
-		if s.Bid != nil && s.Receipt == nil {
-			n.RequeueAt = r.pollForAward(k, o, n.RequeueAt)
+		if bid := openBid(s, n); bid != nil {
+			bidAt, _ := time.Parse(time.RFC3339, bid.CreatedAt) // The lexicon checks the format.
+			n.RequeueAt = pollForAward(bidAt, s.Now, n.RequeueAt)
 		}
 		return r.Poller.Requeue(k, r.Clock.Now(), n.RequeueAt), nil
 	}
@@ -116,13 +117,26 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 // unannouncedInterval is how often a change is looked for if no event is certain to announce it.
 const unannouncedInterval = 5 * time.Minute
 
+// openBid returns the bid that awaits an award once a decision has been applied, or nil.
+func openBid(s *Observed, n Decision) *socialweb.MarketBid {
+	switch {
+	case n.Bid != nil:
+		return n.Bid
+	case s.Bid == nil || s.Receipt != nil || n.Withdraw:
+		return nil
+	}
+	return s.Bid.Value
+}
+
+// firstAwardPoll is the shortest time between two reads of an award that is expected.
+const firstAwardPoll = 30 * time.Second
+
 // pollForAward returns when to reconcile a request with an open bid, which is no later than a
-// nonzero requeueAt. Only the Jetstream announces the award of an account that the offer does not
-// follow, and it can omit that account.
-func (r *requestReconciler) pollForAward(k Key, o *v1alpha1.ComputeOffer, requeueAt time.Time) time.Time {
-	poll := r.Clock.Now().Add(unannouncedInterval)
-	unfollowed := slices.Contains(o.Spec.Requesters, Anyone) && !slices.Contains(o.Spec.Requesters, k.Requester)
-	if unfollowed && (requeueAt.IsZero() || poll.Before(requeueAt)) {
+// nonzero requeueAt. A stream may omit the award, and the requester's timeout is running. The delay
+// grows with the age of the bid.
+func pollForAward(bidAt, now, requeueAt time.Time) time.Time {
+	delay := min(max(now.Sub(bidAt)/4, firstAwardPoll), unannouncedInterval)
+	if poll := now.Add(delay); requeueAt.IsZero() || poll.Before(requeueAt) {
 		return poll
 	}
 	return requeueAt

@@ -1,6 +1,7 @@
 package bidder
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	socialwebv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -23,7 +25,11 @@ func tenantOutageReason(err error, lasted time.Duration) string {
 	if lasted < tenantGrace {
 		return ""
 	}
-	return market.OutageReason(err)
+	reason := market.OutageReason(err)
+	if reason == "" && errors.Is(err, atproto.ErrBadData) {
+		return socialwebv1alpha1.ReasonPeerUnusable
+	}
+	return reason
 }
 
 // requestOutage returns the reason why a request's account cannot be read, if that concerns the host.
@@ -45,6 +51,18 @@ func (r *requestReconciler) requestOutage(k Key, s *Observed) string {
 	return ""
 }
 
+// directoryBackoff is the maximum backoff of a request that waits for the directory. No event
+// announces the end of that outage, and the requester's timeout starts again at that moment.
+const directoryBackoff = time.Minute
+
+// longestBackoff returns the maximum backoff of a request during the outage that has the given reason.
+func longestBackoff(reason string) time.Duration {
+	if reason == socialwebv1alpha1.ReasonDirectoryUnavailable {
+		return directoryBackoff
+	}
+	return maxOutageBackoff
+}
+
 // reportTenant stores why the account of a key cannot be read, and enqueues the offer if that has changed.
 func (r *Environment) reportTenant(k Key, reason string) {
 	if r.tenantOutages.set(k, reason) {
@@ -63,6 +81,8 @@ func (r *offerReconciler) setTenantsReachable(k Key, o *v1alpha1.ComputeOffer, s
 			"check this host's network, or tell the tenant"},
 		{socialwebv1alpha1.ReasonPeerInactive, "the account of tenant %.256q is inactive or gone, so its guests can be neither changed nor released: " +
 			"tell the tenant, or evict the guests"},
+		{socialwebv1alpha1.ReasonPeerUnusable, "the records of tenant %.256q cannot be verified, so its guests can be neither changed nor released: " +
+			"ask the tenant to check its PDS and its DID document"},
 	} {
 		if affected := found[cause.reason]; affected != nil {
 			meta.SetStatusCondition(&s.Conditions, metav1.Condition{

@@ -29,6 +29,7 @@ func TestOfferNamesWhyATenantCannotBeRead(t *testing.T) {
 		socialwebv1alpha1.ReasonDirectoryUnavailable: atproto.ErrDirectoryUnavailable,
 		socialwebv1alpha1.ReasonPeerPDSUnavailable:   atproto.ErrUnavailable,
 		socialwebv1alpha1.ReasonPeerInactive:         atproto.ErrRepoInactive,
+		socialwebv1alpha1.ReasonPeerUnusable:         atproto.ErrBadData,
 	} {
 		for _, k := range []Key{guestKey, {Offer: "offer", Requester: alice}} {
 			in := newInstallation(t, false)
@@ -94,11 +95,9 @@ func TestWhichRequestsReportAnOutage(t *testing.T) {
 	}
 }
 
-func TestOpenBidIsPolledIfOnlyTheJetstreamAnnouncesItsAward(t *testing.T) {
-	in := newInstallation(t, false)
-	o := in.offers["offer"]
-	o.Spec.Requesters = []string{Anyone}
-	require.Equal(t, start.Add(5*time.Minute), in.r.requestReconciler.pollForAward(guestKey, o, start.Add(time.Hour)))
-	o.Spec.Requesters = []string{Anyone, alice}
-	require.Zero(t, in.r.requestReconciler.pollForAward(guestKey, o, time.Time{}))
+func TestOpenBidIsPolledLessOftenAsItAges(t *testing.T) {
+	for age, delay := range map[time.Duration]time.Duration{0: 30 * time.Second, 4 * time.Minute: time.Minute, time.Hour: 5 * time.Minute} {
+		require.Equal(t, start.Add(delay), pollForAward(start.Add(-age), start, start.Add(time.Hour)))
+	}
+	require.Equal(t, start.Add(time.Second), pollForAward(start, start, start.Add(time.Second)))
 }

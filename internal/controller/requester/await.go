@@ -21,8 +21,9 @@ func (d *decider) awaitGuest() {
 	if d.Late && d.Now.Sub(d.a.AwardedAt.Time) > bidWindow { // the bidder's timeout starts when the award is published
 		d.a.AwardedAt = d.now()
 	}
-	limit := d.timeoutStart(d.a.AwardedAt.Time).Add(d.readyTimeout())
+	limit := d.readyDeadline(d.a.AwardedAt.Time)
 	d.requeueBy(limit)
+	d.requeueBy(d.Now.Add(outageInterval))
 	d.retryUnreadReceipt()
 	late := !d.Now.Before(limit)
 	switch r := d.Receipt; {

@@ -17,6 +17,9 @@ import (
 // bidWindow is how long the requester waits for more bids if the contract's policy compares bids.
 const bidWindow = 3 * time.Second
 
+// maxBidInterval is the longest time between two reads of the bids.
+const maxBidInterval = 2 * time.Minute
+
 // candidate is an eligible bid.
 type candidate struct {
 	Bid
@@ -57,7 +60,7 @@ func (d *decider) choose() {
 		d.requeueBy(started.Add(bidWindow))
 		return
 	}
-	limit := started.Add(d.readyTimeout())
+	limit := d.readyDeadline(d.a.StartedAt.Time)
 	message, hopeless := d.explainNoBid()
 	if hopeless { // wait briefly in case an offering has just changed
 		limit = started.Add(bidWindow)
@@ -76,7 +79,7 @@ func (d *decider) choose() {
 		d.a.NoOffering = !d.admitsAnyBidder() && !slices.ContainsFunc(d.namedBidders(), d.mayHaveOffering)
 		d.a.MayBeFull = slices.ContainsFunc(d.namedBidders(), d.mayBeFull) ||
 			slices.ContainsFunc(considered, func(b v1alpha1.ConsideredBid) bool { return b.Lost == portHeld })
-		d.requeueBy(d.Now.Add(max(outageWait, d.Now.Sub(started)/8))) // an offer may change, or a PDS may recover
+		d.requeueBy(d.Now.Add(min(max(outageWait, d.Now.Sub(started)/8), maxBidInterval))) // an offer may change, or a PDS may recover
 	} else {
 		d.requeueBy(started.Add(bidWindow))
 	}

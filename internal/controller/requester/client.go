@@ -107,10 +107,7 @@ func (c *apiClient) Account(ctx context.Context, cc *v1alpha1.ComputeContract) (
 	case !gone && err != nil:
 		return nil, "", err
 	}
-	repos, err := c.repoInformer.GetIndexer().ByIndex(cache.NamespaceIndex, framework.WorkspaceOf(cc))
-	if err != nil {
-		return nil, "", err
-	}
+	repos := framework.ByIndex[any](c.repoInformer, cache.NamespaceIndex, framework.WorkspaceOf(cc))
 	by, found := requestingRepo(repos, name)
 	switch {
 	case !found:

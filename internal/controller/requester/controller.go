@@ -105,16 +105,24 @@ func New(c Config) (*Controller, error) {
 	api.repoInformer, api.contractInformer = ctrl.informers.AtprotoRepos(), ctrl.informers.ComputeContracts()
 	enqueue := func(k Key) { ctrl.runner.Queue.Add(k) }
 	api.enqueue = enqueue
-	ctrl.followers = market.NewFollowers(c.Network, enqueue)
 	ctrl.vouches = market.NewVouches(c.Network, ctrl.enqueueUnheld)
 	ctrl.prober = newProber(c.Clock, pdsnet.NewDialer(c.Rules.AllowPrivate), enqueue)
 	ctrl.reconciler = NewReconciler(&Environment{
-		API: api, Remote: c.Network, Guests: sshGuests{api, c.Guests, c.Secrets}, HasPeers: api.hasPeers, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
-		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused, Vouches: ctrl.vouches.Of,
+		API: api, Guests: sshGuests{api, c.Guests, c.Secrets}, HasPeers: api.hasPeers, Rules: &c.Rules, Clock: c.Clock, Enqueue: enqueue,
+		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, Vouches: ctrl.vouches.Of,
 		Poller: &market.Poller[Key]{}, Maintenance: ctrl.prober.maintenance, Failure: ctrl.prober.failure, AwakeSince: ctrl.runner.Awake.Since,
 		OwnShortage: c.OwnShortage, Predecessor: api.predecessor,
 	})
+	ctrl.followers = Connect(ctrl.reconciler, c.Network)
 	return ctrl, nil
+}
+
+// Connect makes r read and follow other accounts through a network. The caller must run the result.
+func Connect(r *Reconciler, network *market.Network) *market.Followers[Key] {
+	followers := market.NewFollowers(network, r.Enqueue)
+	r.Remote, r.Directory, r.AddressRefused = network, network, network.AddressRefused
+	r.Follow, r.Announced = followers.Follow, followers.Announced
+	return followers
 }
 
 // Ready returns a channel that is closed when the caches have synced.
@@ -186,11 +194,9 @@ func (c *Controller) contractChanged(was, is any) {
 // finished, its award may be left behind. In that case, contractDeleted also enqueues the
 // contract's account, whose reconciler handles such awards.
 func (c *Controller) contractDeleted(o any) {
-	if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
-		o = last.Obj
-	}
-	c.enqueueContract(o)
-	if cc := o.(*v1alpha1.ComputeContract); !cc.Status.Phase.Finished() && cc.Status.Attempt != nil {
+	cc := framework.LastKnown(o).(*v1alpha1.ComputeContract)
+	c.enqueueContract(cc)
+	if !cc.Status.Phase.Finished() && cc.Status.Attempt != nil {
 		c.runner.Queue.Add(Key{Workspace: framework.WorkspaceOf(cc), Repo: cc.Status.Attempt.Repo})
 	}
 }
@@ -213,13 +219,9 @@ func (c *Controller) repoChanged(was, is any) {
 	}
 	workspace := framework.WorkspaceOf(r)
 	c.runner.Queue.Add(Key{Workspace: workspace, Repo: r.Name})
-	waiting, err := c.api.contractInformer.GetIndexer().ByIndex(cache.NamespaceIndex, workspace)
-	if err != nil {
-		return // unreachable: the index exists
-	}
-	for _, o := range waiting {
-		if o.(*v1alpha1.ComputeContract).Status.Phase == v1alpha1.ComputePending {
-			c.enqueueContract(o)
+	for _, cc := range framework.ByIndex[*v1alpha1.ComputeContract](c.api.contractInformer, cache.NamespaceIndex, workspace) {
+		if cc.Status.Phase == v1alpha1.ComputePending {
+			c.enqueueContract(cc)
 		}
 	}
 }

@@ -191,7 +191,7 @@ func (d *decider) end(phase v1alpha1.ComputeContractPhase, why string) {
 	d.status.Phase, d.status.EndsAt = phase, nil
 	for _, kind := range []string{
 		v1alpha1.ConditionEnding, v1alpha1.ConditionGuestReachable, v1alpha1.ConditionGuestBooted, v1alpha1.ConditionRecordsWritable,
-		v1alpha1.ConditionPeersCurrent, v1alpha1.ConditionReceiptReadable,
+		v1alpha1.ConditionPeersCurrent, v1alpha1.ConditionHostReachable,
 	} {
 		meta.RemoveStatusCondition(&d.status.Conditions, kind)
 	}

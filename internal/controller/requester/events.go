@@ -18,7 +18,7 @@ var normalReasons = []string{
 	v1alpha1.ReasonConfigured, v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonReceiptCurrent,
 	v1alpha1.ReasonGuestReachable, v1alpha1.ReasonGuestBooted, v1alpha1.ReasonRecordsWritable,
 	v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonPowerApplied, v1alpha1.ReasonPowerPending,
-	v1alpha1.ReasonWaitingForStorage, v1alpha1.ReasonReceiptRead,
+	v1alpha1.ReasonWaitingForStorage, v1alpha1.ReasonHostReachable,
 }
 
 // recordEvents emits an Event for each condition whose reason has changed.

@@ -27,6 +27,8 @@ type scenarioEnv struct {
 	// If acceptErr is set, a status write that contains a receipt fails with that error. The Check
 	// method, which simulates a login, returns checkErr.
 	acceptErr, checkErr error
+	// readErr fails each read of the host's account.
+	readErr error
 }
 
 func newScenarioEnv(s *scenario) *scenarioEnv {
@@ -74,6 +76,8 @@ func (w *scenarioEnv) Sync(context.Context, Key, *v1alpha1.ComputeContract) (*gu
 
 func (w *scenarioEnv) Read(_ context.Context, _ string, key atproto.Key) (*atproto.Record, error) {
 	switch {
+	case w.readErr != nil:
+		return nil, w.readErr
 	case key.Collection == lexicons.MarketBid && len(w.s.Bids) > 0:
 		return &atproto.Record{CID: bidCID}, nil
 	case key.Collection != lexicons.MarketReceipt || w.s.Receipt == nil:
@@ -89,8 +93,8 @@ func (w *scenarioEnv) ReadFresh(ctx context.Context, did string, key atproto.Key
 	return w.Read(ctx, did, key)
 }
 
-func (w *scenarioEnv) ReadEach(context.Context, []string, atproto.Key) map[string]*atproto.Record {
-	return nil
+func (w *scenarioEnv) ReadEach(context.Context, []string, atproto.Key) (map[string]*atproto.Record, map[string]error) {
+	return nil, nil
 }
 
 // fakeRepo is the requester's repository. Writes fail while err is set.

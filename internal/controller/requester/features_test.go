@@ -21,7 +21,7 @@ type biddingHosts struct {
 	offeringReads int
 }
 
-func (h *biddingHosts) ReadEach(_ context.Context, dids []string, key atproto.Key) map[string]*atproto.Record {
+func (h *biddingHosts) ReadEach(_ context.Context, dids []string, key atproto.Key) (map[string]*atproto.Record, map[string]error) {
 	out := map[string]*atproto.Record{}
 	add := func(did string, v market.Typed) {
 		value, cid, err := market.Encode(v)
@@ -34,7 +34,7 @@ func (h *biddingHosts) ReadEach(_ context.Context, dids []string, key atproto.Ke
 		for _, b := range h.s.Bids {
 			add(b.DID, b.Value)
 		}
-		return out
+		return out, nil
 	}
 	for _, did := range dids {
 		h.offeringReads++
@@ -44,7 +44,7 @@ func (h *biddingHosts) ReadEach(_ context.Context, dids []string, key atproto.Ke
 			})
 		}
 	}
-	return out
+	return out, nil
 }
 
 // bidsFrom returns a world in which all of the given hosts have bid on a contract.

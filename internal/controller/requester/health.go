@@ -194,15 +194,11 @@ func (d *decider) guestUnreachable() bool {
 
 // accessChanged enqueues an AtprotoRepo and the contracts that write their records through it.
 func (c *Controller) accessChanged(o any) {
-	if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
-		o = last.Obj
-	}
-	repo := o.(*v1alpha1.AtprotoRepo)
+	repo := framework.LastKnown(o).(*v1alpha1.AtprotoRepo)
 	c.runner.Queue.Add(Key{Workspace: framework.WorkspaceOf(repo), Repo: repo.Name})
-	contracts, _ := c.api.contractInformer.GetIndexer().ByIndex(cache.NamespaceIndex, framework.WorkspaceOf(repo)) // the index exists
-	for _, o := range contracts {
-		if a := o.(*v1alpha1.ComputeContract).Status.Attempt; a != nil && a.Repo == repo.Name {
-			c.enqueueContract(o)
+	for _, cc := range framework.ByIndex[*v1alpha1.ComputeContract](c.api.contractInformer, cache.NamespaceIndex, framework.WorkspaceOf(repo)) {
+		if a := cc.Status.Attempt; a != nil && a.Repo == repo.Name {
+			c.enqueueContract(cc)
 		}
 	}
 }

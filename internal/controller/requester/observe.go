@@ -64,6 +64,7 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 		return s, nil
 	case startsRelease(c):
 		s.ReceiptRead = false // it is read after the release is written
+		return s, ctx.Err()
 	case a.Bid != nil:
 		if err := r.observeWinner(ctx, c, s); err != nil {
 			return nil, err
@@ -75,6 +76,7 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 			return nil, err
 		}
 	}
+	r.observeDirectory(ctx, c, s)
 	return s, ctx.Err()
 }
 
@@ -118,7 +120,7 @@ func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.Comp
 	}
 	if err != nil {
 		s.ReceiptRead = false // the state of the receipt is unknown
-		s.HostOutage = market.OutageReason(err)
+		s.HostOutage = outageOfWinner(c, err)
 		return ctx.Err()
 	}
 	if rec != nil {
@@ -151,7 +153,10 @@ func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.Comput
 		asked = append(asked, r.Announced(key.RKey)...)
 	}
 	var silent []string
-	bids := r.Remote.ReadEach(ctx, asked, key)
+	bids, failures := r.Remote.ReadEach(ctx, asked, key)
+	if len(bids) == 0 && len(asked) > 0 && !d.admitsAnyBidder() {
+		s.HostOutage = outageOfBidder(asked[0], failures[asked[0]])
+	}
 	for _, did := range asked {
 		rec, read := bids[did]
 		delete(bids, did) // the list may contain duplicates
@@ -185,7 +190,8 @@ func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.Comput
 		return
 	}
 	s.Offerings = map[string]*socialweb.MarketOffering{}
-	for did, rec := range r.Remote.ReadEach(ctx, hosts, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"}) {
+	offerings, _ := r.Remote.ReadEach(ctx, hosts, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"})
+	for did, rec := range offerings {
 		s.Offerings[did] = nil
 		if rec != nil {
 			s.Offerings[did], _ = market.Decode[socialweb.MarketOffering](lexicons.MarketOffering, rec)

@@ -49,7 +49,7 @@ type Observed struct {
 	Receipt *Receipt
 	// ReceiptRead is true if the bidder's PDS returned a valid receipt or proved that there is none.
 	ReceiptRead bool
-	// HostOutage is the reason for ReceiptReadable=False if the read of the receipt has failed.
+	// HostOutage is the reason for HostReachable=False, or "".
 	HostOutage string
 	// Late is true if a record of the attempt was just written, so bidders have had no time to respond.
 	Late bool

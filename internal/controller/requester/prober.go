@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -191,10 +192,7 @@ func (p *prober) handler(ctx context.Context) cache.ResourceEventHandler {
 		AddFunc:    track,
 		UpdateFunc: func(_, o any) { track(o) },
 		DeleteFunc: func(o any) {
-			if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
-				o = last.Obj
-			}
-			p.track(ctx, keyOfContract(o.(*v1alpha1.ComputeContract)), nil)
+			p.track(ctx, keyOfContract(framework.LastKnown(o).(*v1alpha1.ComputeContract)), nil)
 		},
 	}
 }

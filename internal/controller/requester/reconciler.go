@@ -47,8 +47,16 @@ type RemoteRecords interface {
 	Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
 	// ReadFresh is like Read, but bypasses all caches, including the cache of resolved DIDs.
 	ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// ReadEach reads a record from each account. The result omits accounts that did not respond.
-	ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record
+	// ReadEach reads a record from each account. It returns the records and the errors by DID.
+	ReadEach(ctx context.Context, dids []string, key atproto.Key) (map[string]*atproto.Record, map[string]error)
+}
+
+// Directory reports outages of the servers of DID documents.
+type Directory interface {
+	// DirectoryDown reports whether lookups of a followed account have failed for some time.
+	DirectoryDown(did string) bool
+	// DirectoryFails looks an account up, and reports whether it has got no answer.
+	DirectoryFails(ctx context.Context, did string) bool
 }
 
 // Guests connects to guests over SSH.
@@ -94,6 +102,8 @@ type Environment struct {
 	OwnShortage func(workspace, did, without string, size *socialweb.MarketRfp_Size) string
 	// Predecessor returns the receipt's key of the guest that a contract replaces, or "". OwnShortage requires it.
 	Predecessor func(*v1alpha1.ComputeContract) string
+	// Directory explains why a guest does not start although every read succeeds.
+	Directory Directory
 	// AddressRefused reports whether an account is unreadable because it is at a private address.
 	AddressRefused func(did string) bool
 	// Vouches returns the accounts for which the given account has vouched. It is required if Rules

@@ -68,6 +68,8 @@ const (
 	Service  Group = "service"
 	Data     Group = "data"
 	Contract Group = "contract"
+	// Outage applies in every phase of a contract, and hides no other problem.
+	Outage Group = "outage"
 )
 
 // Rule is a row of the table. An empty field means that the condition has no such effect.

@@ -74,14 +74,17 @@ var hostRules = []Rule{{
 	Copied: []string{v1alpha1.ReasonRepoUnavailable, v1alpha1.ReasonRepoRateLimited, v1alpha1.ReasonRepoNotWritable},
 	Group:  Contract, Problem: Problem{Severity: Warning, Names: "RateLimited, RepoNotWritable, RepoUnavailable", Remedy: "Check the account's login, PDS and rate limit"},
 }, {
-	When: When{Condition: v1alpha1.ConditionReceiptReadable, Reason: v1alpha1.ReasonDirectoryUnavailable}, Owner: requester,
-	Group: Contract, Problem: Problem{After: Patience, Severity: Warning, Remedy: "Check your network, or wait for the directory"},
+	When: When{Condition: v1alpha1.ConditionHostReachable, Reason: v1alpha1.ReasonDirectoryUnavailable}, Owner: requester,
+	Group: Outage, Problem: Problem{After: time.Minute, Severity: Warning, Remedy: "Check your network, or wait for the directory"},
 }, {
-	When: When{Condition: v1alpha1.ConditionReceiptReadable, Reason: v1alpha1.ReasonPeerPDSUnavailable}, Owner: requester,
-	Group: Contract, Problem: Problem{After: Patience, Severity: Warning, Remedy: "Check your network, or tell the host that its PDS is down"},
+	When: When{Condition: v1alpha1.ConditionHostReachable, Reason: v1alpha1.ReasonPeerPDSUnavailable}, Owner: requester,
+	Group: Outage, Problem: Problem{After: time.Minute, Severity: Warning, Remedy: "Check your network, or tell the host that its PDS is down"},
 }, {
-	When: When{Condition: v1alpha1.ConditionReceiptReadable, Reason: v1alpha1.ReasonPeerInactive}, Owner: requester,
-	Group: Contract, Problem: Problem{After: Patience, Severity: Warning, Remedy: "Ask the host to activate its account, and back up the guest"},
+	When: When{Condition: v1alpha1.ConditionHostReachable, Reason: v1alpha1.ReasonPeerInactive}, Owner: requester,
+	Group: Outage, Problem: Problem{After: time.Minute, Severity: Warning, Remedy: "Ask the host to activate its account. If the guest runs, back it up"},
+}, {
+	When: When{Condition: v1alpha1.ConditionHostReachable, Reason: v1alpha1.ReasonPeerUnusable}, Owner: requester,
+	Group: Outage, Problem: Problem{After: time.Minute, Severity: Warning, Remedy: "Ask the host to check its PDS and its DID document. If the guest runs, back it up"},
 }, {
 	When: When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Reason: v1alpha1.ReasonPowerUnsupported}, Owner: requester,
 	Unready: wrongPower, DeploymentOnly: true, Health: stalled,

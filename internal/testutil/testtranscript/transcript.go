@@ -57,6 +57,11 @@ func Walkthrough(t testing.TB, readme string) Transcript {
 	return tr.After("kubectl apply", "kubectl wait infras --all --for=condition=Ready --timeout=2m")
 }
 
+// Then returns a transcript that continues with another one, in the same shell.
+func (tr Transcript) Then(next Transcript) Transcript {
+	return Transcript{commands: slices.Concat(tr.commands, next.commands), output: tr.output + next.output}
+}
+
 // After adds a silent command after those that have a prefix. It stands for the pause in which a reader types.
 func (tr Transcript) After(prefix, wait string) Transcript {
 	tr.commands = slices.Clone(tr.commands)

@@ -60,18 +60,20 @@ const (
 	ReasonRepoUnavailable = "RepoUnavailable"
 )
 
-// ConditionReceiptReadable is False while the requester cannot read the account of the guest's host.
-// It is absent until the first failure.
-const ConditionReceiptReadable = "ReceiptReadable"
+// ConditionHostReachable is False while the requester cannot read the account of the guest's host, or
+// that of any host that may bid, and while the directory is down. It is absent until the first failure.
+const ConditionHostReachable = "HostReachable"
 
-// These are the reasons of ReceiptReadable. A ComputeOffer's TenantsReachable=False has the same ones.
+// These are the reasons of HostReachable. A ComputeOffer's TenantsReachable=False has the same ones.
 const (
-	// ReasonReceiptRead is the reason for ReceiptReadable=True.
-	ReasonReceiptRead = "ReceiptRead"
+	// ReasonHostReachable is the reason for HostReachable=True.
+	ReasonHostReachable = "HostReachable"
 	// ReasonDirectoryUnavailable means that the server of an account's DID document does not answer.
 	ReasonDirectoryUnavailable = "DirectoryUnavailable"
 	// ReasonPeerPDSUnavailable means that the other account's PDS does not answer, or limits requests.
 	ReasonPeerPDSUnavailable = "PeerPDSUnavailable"
 	// ReasonPeerInactive means that the other account is deactivated, suspended, taken down or deleted.
 	ReasonPeerInactive = "PeerInactive"
+	// ReasonPeerUnusable means that the other account's records cannot be used, for example because their signature is invalid.
+	ReasonPeerUnusable = "PeerUnusable"
 )
