@@ -137,17 +137,22 @@ func (o *Observed) guestHealth(r result) health.Verdict {
 	switch f := r.judge().Health; {
 	case f != nil:
 		return f.Verdict()
-	case o.userDataDeadline(r).After(o.Now):
+	case r.runsUserData() && o.Deployment.isJob(), o.userDataDeadline(r).After(o.Now):
 		return health.Reconciling(v1alpha1.ReasonUserDataRuns, "the user data is running")
 	}
 	return health.Verdict{}
 }
 
-// userDataDeadline returns the time until which the controller waits for a contract's user data to
-// finish. It returns the zero time if no user data is running.
-func (o *Observed) userDataDeadline(r result) time.Time {
+// runsUserData reports whether a contract's guest is running, and its user data has not finished.
+func (r result) runsUserData() bool {
 	applying := r.current != nil && r.configured == metav1.ConditionUnknown && r.current.Spec.UserData != ""
-	if !applying || r.current.Status.HeldAt == nil || r.stopReason() != "" {
+	return applying && r.current.Status.HeldAt != nil && r.stopReason() == ""
+}
+
+// userDataDeadline returns the time after which user data that still runs counts as a service, unless
+// the deployment is a job. It returns the zero time if no user data is running.
+func (o *Observed) userDataDeadline(r result) time.Time {
+	if !r.runsUserData() {
 		return time.Time{}
 	}
 	start := r.current.Status.HeldAt.Time

@@ -62,11 +62,16 @@ func overdue(d *Deployment, now time.Time) bool {
 	return d.Kind == KindEphemeralInfra && d.Status.ExpiresAt != nil && !d.Status.ExpiresAt.After(now)
 }
 
+// isJob reports whether a deployment ends by completion.
+func (d *Deployment) isJob() bool {
+	return d.Kind == KindEphemeralInfra && d.Spec.EndWhen != v1alpha1.EndDeadline
+}
+
 // complete reports whether an EphemeralInfra has finished its work. At least one contract must have
 // the state Requested or Released, and all such contracts must have finished. A superseded request
 // does not count as finished.
 func complete(d *Deployment, results []result) bool {
-	if d.Kind != KindEphemeralInfra || d.Spec.EndWhen == v1alpha1.EndDeadline {
+	if !d.isJob() {
 		return false
 	}
 	asked := false

@@ -204,6 +204,9 @@ func jobStates() []state {
 	return []state{
 		{name: "just created", history: job(""), want: inProgress},
 		{name: "running", history: then(job(""), running), want: inProgress},
+		{name: "running for long", history: then(job(""), running, after(50*time.Minute), reconciled), want: inProgress, cause: "user data", ready: yes},
+		{name: "failed after long", history: then(job(""), running, after(50*time.Minute), userDataFailed), want: failed, cause: "exit code 3"},
+		{name: "service until its deadline", history: then(job(v1alpha1.EndDeadline), running, after(10*time.Minute), reconciled), want: current},
 		{name: "completed", history: then(job(""), running, completed), want: current, ready: yes},
 		{name: "completed and edited", history: then(job(""), running, completed, image("other"), reconciled), want: current},
 		{name: "completed before its deadline", history: then(job(v1alpha1.EndDeadline), running, completed), want: current, ready: yes},
