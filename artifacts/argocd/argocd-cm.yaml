@@ -1,4 +1,5 @@
-# Argo CD health checks for all kinds. Merge them into Argo CD's ConfigMap:
+# Argo CD's health checks for all kinds, and the types of their quantities. Merge them into
+# Argo CD's ConfigMap:
 #
 #   kubectl -n argocd patch configmap argocd-cm --type=merge --patch-file=artifacts/argocd/argocd-cm.yaml
 #
@@ -50,3 +51,33 @@ data:
   resource.customizations.health.hosting.socialweb.computer_ComputeOffer: *health
   resource.customizations.health.hosting.socialweb.computer_ManagedDeployment: *health
   resource.customizations.health.hosting.socialweb.computer_TenantQuota: *health
+  # The server stores a quantity in its canonical form, so "2048Mi" must equal "2Gi".
+  resource.customizations.knownTypeFields.socialweb.computer_Infra: &deployment |
+    - {field: spec.contracts.resources.cpu, type: core/Quantity}
+    - {field: spec.contracts.resources.memory, type: core/Quantity}
+    - {field: spec.contracts.resources.storage, type: core/Quantity}
+    - {field: spec.contracts.data.maxSize, type: core/Quantity}
+  resource.customizations.knownTypeFields.socialweb.computer_EphemeralInfra: *deployment
+  resource.customizations.knownTypeFields.socialweb.computer_ComputeContract: |
+    - {field: spec.resources.cpu, type: core/Quantity}
+    - {field: spec.resources.memory, type: core/Quantity}
+    - {field: spec.resources.storage, type: core/Quantity}
+    - {field: spec.data.maxSize, type: core/Quantity}
+  resource.customizations.knownTypeFields.hosting.socialweb.computer_ComputeOffer: |
+    - {field: spec.capacity.cpu, type: core/Quantity}
+    - {field: spec.capacity.memory, type: core/Quantity}
+    - {field: spec.capacity.storage, type: core/Quantity}
+    - {field: spec.largestGuest.cpu, type: core/Quantity}
+    - {field: spec.largestGuest.memory, type: core/Quantity}
+    - {field: spec.largestGuest.storage, type: core/Quantity}
+    - {field: spec.warmPool.size.cpu, type: core/Quantity}
+    - {field: spec.warmPool.size.memory, type: core/Quantity}
+    - {field: spec.warmPool.size.storage, type: core/Quantity}
+  resource.customizations.knownTypeFields.hosting.socialweb.computer_ManagedDeployment: |
+    - {field: spec.workloads.cpu, type: core/Quantity}
+    - {field: spec.workloads.memory, type: core/Quantity}
+    - {field: spec.workloads.storage, type: core/Quantity}
+  resource.customizations.knownTypeFields.hosting.socialweb.computer_TenantQuota: |
+    - {field: spec.hard.cpu, type: core/Quantity}
+    - {field: spec.hard.memory, type: core/Quantity}
+    - {field: spec.hard.storage, type: core/Quantity}

@@ -38,6 +38,10 @@ func newPreflight() *cobra.Command {
 			if len(report.Findings) > 0 {
 				return errors.New("serve would not become ready")
 			}
+			if len(report.Warnings) > 0 {
+				fmt.Fprintln(cmd.OutOrStdout(), "serve can start, but see the warnings above")
+				return nil
+			}
 			fmt.Fprintln(cmd.OutOrStdout(), "all checks passed")
 			return nil
 		},

@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/sleep"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -20,6 +21,9 @@ import (
 
 // outageProbeTimeout is how long a PDS that has failed may take to show that it is back.
 const outageProbeTimeout = 3 * time.Second
+
+// conditionDelay is twice the interval in which the server updates the conditions of an AtprotoRepo.
+const conditionDelay = 2 * time.Second
 
 // RecordsObstacle says why the records of a ComputeContract cannot be written, or returns "". The contract may be nil.
 func RecordsObstacle(cc *v1alpha1.ComputeContract) string {
@@ -52,15 +56,30 @@ func (c *Client) CheckAccount(ctx context.Context, guest *v1alpha1.ComputeContra
 	if !c.outageReported(ctx, repo) {
 		return nil
 	}
-	// The conditions describe the last call to the PDS, which can be old. A consistent list makes a new one.
-	ctx, cancel := context.WithTimeout(ctx, outageProbeTimeout)
-	defer cancel()
-	_, err := c.API.Infras().List(ctx, metav1.ListOptions{Limit: 1})
-	if !IsOutage(err) {
+	if !c.outageContinues(ctx, repo) {
 		return nil
 	}
 	return fmt.Errorf("nothing was changed, because the PDS of AtprotoRepo %q is unavailable, and every request to a host requires it: "+
 		"see kubectl infra status, and try again later", repo)
+}
+
+// outageContinues makes the server call the PDS of an AtprotoRepo, whose conditions describe an earlier call.
+func (c *Client) outageContinues(ctx context.Context, name string) bool {
+	probe, cancel := context.WithTimeout(ctx, outageProbeTimeout)
+	defer cancel()
+	_, err := c.API.Infras().List(probe, metav1.ListOptions{Limit: 1})
+	if IsOutage(err) {
+		return true
+	}
+	if repo, err := c.Repo(ctx, name); err != nil || repo.Spec.StaleReads != v1alpha1.StaleReadsAllow {
+		return false
+	}
+	// With stale reads, the list succeeds in either case, and the condition soon shows the result of its call.
+	if sleep.For(ctx, conditionDelay) != nil {
+		return false
+	}
+	repo, err := c.Repo(ctx, name)
+	return err == nil && meta.IsStatusConditionFalse(repo.Status.Conditions, v1alpha1.ConditionReachable)
 }
 
 // MoveUnderWay reports whether a contract has a replacement, other than one that cannot get a guest until an outage has ended.

@@ -30,6 +30,8 @@ type outageWorld struct {
 	// down is the state of the PDS, and reported is what the AtprotoRepo says about it.
 	down, reported atomic.Bool
 	changes        atomic.Int32
+	// allowsStale makes lists succeed during the outage. A list then also updates the AtprotoRepo.
+	allowsStale atomic.Bool
 }
 
 func newOutageWorld(t *testing.T) *outageWorld {
@@ -47,12 +49,18 @@ func newOutageWorld(t *testing.T) *outageWorld {
 			w.changes.Add(1)
 		}
 		repo := &v1alpha1.AtprotoRepo{}
+		if w.allowsStale.Load() {
+			repo.Spec.StaleReads = v1alpha1.StaleReadsAllow
+			if path.Base(r.URL.Path) == "infras" {
+				w.reported.Store(w.down.Load())
+			}
+		}
 		if w.reported.Load() {
 			repo.Status.Conditions = client.Failing(v1alpha1.ConditionReachable, "Unavailable")
 		}
 		objects := map[string]any{"shop": client.ManifestOf(w.Deployment), "current": w.Current, "next": w.Next, "main": repo}
 		objects["computecontracts"] = &v1alpha1.ComputeContractList{Items: []v1alpha1.ComputeContract{*w.Current, *w.Next}}
-		if !w.down.Load() {
+		if !w.down.Load() || w.allowsStale.Load() {
 			objects["infras"] = &v1alpha1.InfraList{}
 		}
 		object, found := objects[path.Base(r.URL.Path)]
@@ -109,6 +117,15 @@ func TestKnownOutageOfThePDSRefusesChanges(t *testing.T) {
 			require.NoError(t, err, "the condition is outdated")
 		})
 	}
+}
+
+func TestOutageIsDetectedAlthoughReadsMayBeStale(t *testing.T) {
+	t.Parallel()
+	w := newOutageWorld(t)
+	w.allowsStale.Store(true)
+	require.ErrorContains(t, w.client.CheckAccount(t.Context(), w.Current), "nothing was changed")
+	w.down.Store(false)
+	require.NoError(t, w.client.CheckAccount(t.Context(), w.Current), "the condition is outdated")
 }
 
 func TestPendingStopCanBeWithdrawnWithoutThePDS(t *testing.T) {

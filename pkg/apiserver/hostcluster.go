@@ -80,6 +80,7 @@ func (o *Options) Preflight(ctx context.Context, user string, groups []string) (
 	}
 	c := o.preflight(host)
 	c.As = restclient.ImpersonationConfig{UserName: user, Groups: groups}
+	c.ArgoCD = true
 	report, err := preflight.Run(ctx, c)
 	if err == nil {
 		report.Findings = append(report.Findings, o.databaseFindings(ctx)...)

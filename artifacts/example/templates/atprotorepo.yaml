@@ -12,6 +12,8 @@ spec:
   credentialsRef:
     name: mine
   default: true
+  # In a cluster with Argo CD, add this line. Otherwise an outage of the PDS stops all Applications.
+  # staleReads: Allow
 ---
 # The second account belongs to another user. It is read-only, and its contracts do not run here.
 # While its PDS is down, its objects appear as they were last seen.

@@ -38,6 +38,9 @@ type Config struct {
 	// CredentialsNamespace is the namespace of the Secrets with account credentials. It is empty if
 	// credentials are not stored in the cluster.
 	CredentialsNamespace string
+	// ArgoCD adds the check of the AtprotoRepos in a cluster with Argo CD. The server cannot run that
+	// check before it serves them.
+	ArgoCD bool
 }
 
 // Name identifies a namespaced object. The zero value means no object.
@@ -132,6 +135,9 @@ func (l checker) run(ctx context.Context) (*Report, error) {
 		if err := l.frontProxy(ctx, &r); err != nil {
 			return nil, err
 		}
+	}
+	if l.ArgoCD {
+		l.checkArgoCD(ctx, &r)
 	}
 	for _, name := range l.APIServices {
 		if err := l.checkHiddenCRDs(ctx, &r, name); err != nil {

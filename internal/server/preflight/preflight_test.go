@@ -47,7 +47,7 @@ func newCluster(t *testing.T, objects ...runtime.Object) *cluster {
 			Data:       map[string]string{"client-ca-file": "A", "requestheader-client-ca-file": "B"},
 		}),
 		objects: dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
-			map[schema.GroupVersionResource]string{apiServices: "APIServiceList", crds: "CustomResourceDefinitionList"}, objects...),
+			map[schema.GroupVersionResource]string{apiServices: "APIServiceList", crds: "CustomResourceDefinitionList", atprotoRepos: "AtprotoRepoList"}, objects...),
 	}
 	c.client.PrependReactor("create", "selfsubjectreviews", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, &authenticationv1.SelfSubjectReview{Status: authenticationv1.SelfSubjectReviewStatus{UserInfo: authenticationv1.UserInfo{Username: account}}}, nil

@@ -1,0 +1,22 @@
+# An Application for Infras, offers and the other kinds in a cluster. Set its source.
+apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata:
+  name: shop
+  namespace: argocd
+  annotations:
+    # The server drops empty values, such as "private: false". The default diff reports them.
+    argocd.argoproj.io/compare-options: ServerSideDiff=true
+spec:
+  project: default
+  source: {repoURL: https://git.example.com/shop.git, path: infra, targetRevision: main}
+  destination: {server: https://kubernetes.default.svc}
+  syncPolicy:
+    syncOptions:
+    # Without this option, the server-side diff overlooks what you remove from a manifest.
+    - ServerSideApply=true
+    # Pruning ends guests, so it waits for your confirmation.
+    - Prune=confirm
+    automated: {prune: true, selfHeal: true}
+    # A retry would run a failed job again.
+    retry: {limit: 0}
