@@ -1,7 +1,7 @@
 # Permissions of the server and the controller in kcp (--kcp-kubeconfig). They discover the
 # export's virtual workspaces, and read the bindings and claimed Secrets there. Permissions on
-# apiexports/content govern all reads in a virtual workspace. Their only write marks a terminating
-# workspace of the WorkspaceType as released.
+# apiexports/content govern all reads in a virtual workspace. They write only the status of a
+# terminating workspace of the WorkspaceType.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

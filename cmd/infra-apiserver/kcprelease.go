@@ -40,6 +40,8 @@ func newKCPRelease() *cobra.Command {
 		"installation may still use them.")
 	fs.BoolVar(&o.SkipPublish, "skip-publish", false, "Delete deployments even if their records cannot be updated to report the "+
 		"release. Use this flag if the PDS or the credentials are gone for good.")
+	fs.BoolVar(&o.AbandonGuests, "abandon-guests", false, "Delete the objects of an account that cannot be written, without releasing "+
+		"its guests. They keep running until their hosts miss the account's heartbeats. Use this flag if the PDS or the credentials are gone for good.")
 	fs.BoolVar(&o.DryRun, "dry-run", false, "Print the changes without making them.")
 	fs.DurationVar(&o.Timeout, "timeout", release.DefaultTimeout, fmt.Sprintf("How long to wait for contracts to be "+
 		"released. After that, the remaining contracts are listed and their release continues; run the command again to "+

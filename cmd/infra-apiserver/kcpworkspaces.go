@@ -97,6 +97,9 @@ func printWorkspaces(out io.Writer, all []release.Workspace, showBindings bool, 
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
 	for _, workspace := range all {
+		for _, obstacle := range workspace.Obstacles {
+			fmt.Fprintf(w, "workspace %s: %s\n", workspace.Name, obstacle.Explain(workspace.Name))
+		}
 		for _, repo := range workspace.Orphans {
 			fmt.Fprintf(w, "workspace %s: atprotorepo/%s has orphans, which block its release; see --orphans in kcp release --help\n", workspace.Name, repo)
 		}

@@ -50,7 +50,7 @@ func TestReleaseEndsGuests(t *testing.T) {
 		guest = market.BidKey(c.Status.Attempt.RFP.URI)
 		return true, nil
 	})
-	if out, err := s.run(release.Options{Force: true}); err != nil {
+	if out, err := s.run(release.Options{Force: true, AbandonGuests: true}); err != nil { // The account works, so nothing is abandoned.
 		t.Fatalf("the release failed: %v\n%s", err, out)
 	}
 	left, err := s.dev.Hosting.ManagedDeployments().List(t.Context(), metav1.ListOptions{})

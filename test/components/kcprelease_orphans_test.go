@@ -132,6 +132,7 @@ func TestOrphansRequireADecision(t *testing.T) {
 	out, err = s.run(release.Options{Workspace: "left", Force: true, Orphans: release.OrphansLeave})
 	require.NoError(t, err, out)
 	require.Contains(t, out, "these guests stay rented")
+	require.Contains(t, out, "any abandoned guests still run")
 	s.startPDS()
 	require.True(t, s.isRented(award))
 	s.requirePublished("left", "deployed")

@@ -31,9 +31,26 @@ type logicalCluster struct {
 	metav1.ObjectMeta `json:"metadata"`
 
 	Status struct {
-		Terminators []string `json:"terminators"`
+		Terminators []string           `json:"terminators"`
+		Conditions  []clusterCondition `json:"conditions"`
 	} `json:"status"`
 }
+
+// clusterCondition is a condition in kcp's format.
+type clusterCondition struct {
+	Type               string                 `json:"type"`
+	Status             metav1.ConditionStatus `json:"status"`
+	Severity           string                 `json:"severity,omitempty"`
+	Reason             string                 `json:"reason,omitempty"`
+	Message            string                 `json:"message,omitempty"`
+	LastTransitionTime metav1.Time            `json:"lastTransitionTime"`
+}
+
+// conditionContentDeleted is the only condition that kcp copies from a terminating LogicalCluster to its Workspace.
+const conditionContentDeleted = "WorkspaceContentDeleted"
+
+// These are the reasons that ReportBlocked gives that condition.
+const reasonBlocked, reasonReleasing = "GuestsNotReleased", "ReleasingGuests"
 
 // Terminating is a workspace that is being deleted, but is still waiting for its WorkspaceType's
 // terminator. A terminator blocks deletion like a finalizer.
@@ -88,17 +105,45 @@ func (c *Client) Terminating(ctx context.Context) ([]Terminating, error) {
 // continue the deletion.
 func (c *Client) Terminated(ctx context.Context, t *Terminating) error {
 	left := slices.DeleteFunc(slices.Clone(t.object.Status.Terminators), func(name string) bool { return name == t.terminator })
-	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{"resourceVersion": t.object.ResourceVersion},
-		"status":   map[string]any{"terminators": left},
-	})
-	if err != nil {
-		return fmt.Errorf("patch: %w", err)
-	}
-	if err := call(ctx, c.views, http.MethodPatch, logicalClusters(t.view, t.Workspace)+"/"+t.object.Name+"/status", patch, &logicalCluster{}); err != nil {
+	if err := c.patchStatus(ctx, t, map[string]any{"terminators": left}); err != nil {
 		return fmt.Errorf("removing the terminator from workspace %s: %w", t.Workspace, err)
 	}
 	return nil
+}
+
+// ReportBlocked shows in a workspace's status why its deletion cannot finish. An empty cause withdraws
+// an earlier one. It writes only on a change.
+func (c *Client) ReportBlocked(ctx context.Context, t *Terminating, cause string) error {
+	next := clusterCondition{
+		Type: conditionContentDeleted, Status: metav1.ConditionFalse, Severity: "Warning", Reason: reasonBlocked, Message: cause, LastTransitionTime: metav1.Now(),
+	}
+	if cause == "" { // kcp would keep the copy of a removed condition.
+		next.Severity, next.Reason, next.Message = "Info", reasonReleasing, "the workspace's guests are being released"
+	}
+	conditions := slices.Clone(t.object.Status.Conditions)
+	switch i := slices.IndexFunc(conditions, func(c clusterCondition) bool { return c.Type == conditionContentDeleted }); {
+	case i < 0 && cause == "":
+		return nil
+	case i < 0:
+		conditions = append(conditions, next)
+	case conditions[i].Message == next.Message, cause == "" && conditions[i].Reason != reasonBlocked:
+		return nil
+	default:
+		conditions[i] = next
+	}
+	if err := c.patchStatus(ctx, t, map[string]any{"conditions": conditions}); err != nil {
+		return fmt.Errorf("reporting why the deletion of workspace %s waits: %w", t.Workspace, err)
+	}
+	return nil
+}
+
+// patchStatus changes the status of a workspace's LogicalCluster, unless it has changed since it was listed.
+func (c *Client) patchStatus(ctx context.Context, t *Terminating, status map[string]any) error {
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": t.object.ResourceVersion}, "status": status})
+	if err != nil {
+		return fmt.Errorf("patch: %w", err)
+	}
+	return call(ctx, c.views, http.MethodPatch, logicalClusters(t.view, t.Workspace)+"/"+t.object.Name+"/status", patch, &logicalCluster{})
 }
 
 func logicalClusters(view, workspace string) string {

@@ -13,7 +13,8 @@
 //  3. Set Infras and EphemeralInfras to retain their records, and delete the objects. The
 //     controller releases their contracts first, and the server publishes the result in the
 //     records.
-//  4. Delete the ComputeContracts that have no owner.
+//  4. Delete the ComputeContracts that have no owner. With AbandonGuests, end those whose
+//     account cannot be written.
 //  5. Apply the OrphanPolicy, and delete the deployments that were kept only to report unmanaged
 //     guests.
 //  6. Delete the AtprotoRepos.

@@ -71,18 +71,29 @@ func showsUnmanagedGuest(o *item) bool {
 	return o.DeletionTimestamp == nil && o.Spec.Record != nil && len(o.Status.Requests) == 0 && slices.ContainsFunc(o.Status.Contracts, hasGuest)
 }
 
+// leavesOrphans reports whether an AtprotoRepo may be deleted while its account rents guests.
+func leavesOrphans(repo *item) bool {
+	return repo.Annotations[recovery.AnnotationLeaveOrphans] == "true"
+}
+
+// leaveOrphans annotates an AtprotoRepo so that leavesOrphans returns true.
+func (r *run) leaveOrphans(ctx context.Context, repo *item) error {
+	change := map[string]any{"metadata": map[string]any{"annotations": map[string]any{recovery.AnnotationLeaveOrphans: "true"}}}
+	return r.Server.patch(ctx, r.Workspace, repos, repo, change)
+}
+
 // settleOrphans applies the OrphanPolicy to an AtprotoRepo. It runs after all ComputeContracts of
 // the workspace are gone, so every guest that the workspace still rents is an orphan. It returns
 // true if the account is known to rent no guest.
 func (r *run) settleOrphans(ctx context.Context, repo *item) (empty bool, err error) {
 	name, report := title(repos, repo), reportedOrphans(repo)
-	if repo.Annotations[recovery.AnnotationLeaveOrphans] != "true" && r.Orphans == OrphansLeave {
-		change := map[string]any{"metadata": map[string]any{"annotations": map[string]any{recovery.AnnotationLeaveOrphans: "true"}}}
-		if err := r.Server.patch(ctx, r.Workspace, repos, repo, change); err != nil {
+	if r.Orphans == OrphansLeave && !leavesOrphans(repo) {
+		if err := r.leaveOrphans(ctx, repo); err != nil {
 			return false, err
 		}
 	}
-	leave := repo.Annotations[recovery.AnnotationLeaveOrphans] == "true"
+	leave := leavesOrphans(repo)
+	r.leavesGuests = r.leavesGuests || leave
 	if b := r.blocked[repo.Name]; b != nil && !leave && b.report == report && b.steps < recheckSteps {
 		b.steps++
 		return false, r.block(ctx, repo, b)

@@ -38,6 +38,9 @@ type Options struct {
 	Orphans OrphanPolicy
 	// SkipPublish deletes deployments even if their records cannot be updated to report the release.
 	SkipPublish bool
+	// AbandonGuests deletes the objects of an account that cannot be written, without releasing its
+	// guests. For that account, it implies SkipPublish and OrphansLeave.
+	AbandonGuests bool
 	// DryRun prints the planned changes without making them.
 	DryRun bool
 	// Timeout limits the whole release. The default is DefaultTimeout.
@@ -78,6 +81,7 @@ func Run(ctx context.Context, o Options) error {
 	if err := r.checkGone(has); err != nil {
 		return err
 	}
+	r.chooseAbandoned(has)
 	if o.DryRun {
 		r.plan(has)
 		return nil
@@ -119,22 +123,24 @@ func (r *run) checkGone(has objects) error {
 		return fmt.Errorf("%w: condition %s is not False on %s; the server sets it on AtprotoRepos and collections, and the "+
 			"controller on other objects (run them with --workspaces and --kcp-kubeconfig); use --force to release it anyway",
 			ErrNotGone, v1alpha1.ConditionWorkspaceBound, abbreviate(unmarked))
-	case !marked && has.count(infras, ephemerals) == 0 && !r.begun(has):
+	case !marked && has.count(infras, ephemerals) == 0 && !has.releaseBegun():
 		return fmt.Errorf("%w: it has no objects that report its binding; use --force to release it anyway", ErrNotGone)
 	}
 	return nil
 }
 
-// begun reports whether an earlier attempt to release the workspace was interrupted. Such an
-// attempt leaves an annotation on the AtprotoRepos.
-func (r *run) begun(has objects) bool {
-	return slices.ContainsFunc(has[repos], func(o item) bool { return annotation.Enabled(o.Annotations[v1alpha1.AnnotationReleasing]) })
+// releaseBegun reports whether the release of a workspace has been attempted. An attempt
+// leaves an annotation on the AtprotoRepos.
+func (o objects) releaseBegun() bool {
+	return slices.ContainsFunc(o[repos], func(repo item) bool { return annotation.Enabled(repo.Annotations[v1alpha1.AnnotationReleasing]) })
 }
 
 // plan prints the changes that a release would make.
 func (r *run) plan(has objects) {
 	has.each(func(resource string, o *item) {
 		switch {
+		case r.abandoned[accountOf(o)]:
+			r.printOnce(title(resource, o), "would be abandoned, so its guest would keep running")
 		case resource == repos && reportedOrphans(o) != "":
 			r.printOnce(title(resource, o), fmt.Sprintf("has orphans, to which --orphans=%s would apply: %s", cmp.Or(r.Orphans, OrphansWait), reportedOrphans(o)))
 		case resource == repos:

@@ -23,14 +23,19 @@ type run struct {
 	Options
 
 	waiting string               // the last "waiting for" message that was printed
+	cause   string               // the last result of causeOfWait
 	blocked map[string]*blockage // by the name of the AtprotoRepo
+	// abandoned contains the names of the AtprotoRepos to which AbandonGuests applies.
+	abandoned map[string]bool
+	// leavesGuests is true if this run or an earlier one has given up the guests of an account.
+	leavesGuests bool
 
 	mu      sync.Mutex      // guards Out and printed
 	printed map[string]bool // the messages that were already printed
 }
 
 func newRun(o Options) *run {
-	return &run{Options: o, blocked: map[string]*blockage{}, printed: map[string]bool{}}
+	return &run{Options: o, blocked: map[string]*blockage{}, abandoned: map[string]bool{}, printed: map[string]bool{}}
 }
 
 // concurrency is the number of objects that are changed in parallel.
@@ -48,7 +53,7 @@ func (r *run) loop(ctx context.Context) error {
 		has, err := r.Server.read(limit, r.Workspace)
 		if err == nil {
 			if has.count(Resources...) == 0 {
-				fmt.Fprintf(r.Out, "workspace %s is released\n", r.Workspace)
+				fmt.Fprintf(r.Out, "workspace %s %s\n", r.Workspace, r.outcome())
 				return nil
 			}
 			left = names(has)
@@ -71,6 +76,14 @@ func (r *run) loop(ctx context.Context) error {
 		case <-ticker.C:
 		}
 	}
+}
+
+// outcome describes a workspace whose objects are gone.
+func (r *run) outcome() string {
+	if r.leavesGuests {
+		return "has no objects left, but any abandoned guests still run"
+	}
+	return "is released"
 }
 
 // stopped returns the error for a release that timed out or was interrupted.
@@ -117,6 +130,7 @@ func (r *run) step(ctx context.Context, has objects) error {
 		managed[resource] = slices.DeleteFunc(slices.Clone(has[resource]), func(o item) bool { return showsUnmanagedGuest(&o) })
 	}
 	do(r.markReleasing, repos)
+	r.leavesGuests = r.leavesGuests || slices.ContainsFunc(has[repos], func(repo item) bool { return leavesOrphans(&repo) })
 	switch {
 	case len(errs) > 0:
 	case has.count(collections, ephemeralCs) > 0:
@@ -124,6 +138,7 @@ func (r *run) step(ctx context.Context, has objects) error {
 	case managed.count(infras, ephemerals, contracts) > 0:
 		errs = r.all(ctx, managed, r.deleteDeployment, []string{infras, ephemerals})
 		do(r.deleteContract, contracts)
+		do(r.abandonContract(has.obstacles()), contracts)
 	default:
 		return r.finish(ctx, has)
 	}
@@ -157,6 +172,11 @@ func (r *run) all(ctx context.Context, has objects, f func(context.Context, stri
 // and adds the releasing annotation. It also allows stale reads, so that objects can be deleted
 // even if the PDS is permanently unavailable.
 func (r *run) markReleasing(ctx context.Context, resource string, o *item) error {
+	if r.abandoned[o.Name] && !leavesOrphans(o) { // A later run must know that guests remain.
+		if err := r.leaveOrphans(ctx, o); err != nil {
+			return err
+		}
+	}
 	if o.DeletionTimestamp != nil || annotation.Enabled(o.Annotations[v1alpha1.AnnotationReleasing]) && !o.Spec.Default && o.Spec.StaleReads == v1alpha1.StaleReadsAllow {
 		return nil
 	}
@@ -205,7 +225,8 @@ func (r *run) deleteDeployment(ctx context.Context, resource string, o *item) er
 	if !r.mayDelete(o) {
 		return nil
 	}
-	if r.SkipPublish && o.Spec.Record != nil && (o.DeletionTimestamp == nil && len(o.Status.Requests) == 0 || awaitsPublication(o)) {
+	skip := o.Spec.Record != nil && (r.SkipPublish || r.abandoned[o.Spec.Record.RepoRef.Name])
+	if skip && (o.DeletionTimestamp == nil && len(o.Status.Requests) == 0 || awaitsPublication(o)) {
 		at := uri(o)
 		if err := r.Server.patch(ctx, r.Workspace, resource, o, map[string]any{"spec": map[string]any{"record": nil}}); err != nil {
 			return ignoreStale(err)
@@ -298,6 +319,11 @@ func (r *run) printWaiting(has objects) {
 		fmt.Fprintln(r.Out, text)
 	}
 	r.waiting = text
+	for _, o := range has.obstacles() {
+		if !r.abandoned[o.Repo] {
+			r.printOnce("workspace "+r.Workspace, o.Explain(r.Workspace))
+		}
+	}
 }
 
 // names returns the kind/name of every object.

@@ -36,6 +36,8 @@ type item struct {
 		StaleReads     v1alpha1.StaleReadsPolicy      `json:"staleReads"`
 		Access         v1alpha1.RepoAccess            `json:"access"`
 		CredentialsRef *v1alpha1.CredentialsReference `json:"credentialsRef"`
+		// Release is set only on a ComputeContract.
+		Release bool `json:"release"`
 	} `json:"spec"`
 	Status struct {
 		Record     *v1alpha1.RecordStatus     `json:"record"`
@@ -43,6 +45,7 @@ type item struct {
 		Conditions []metav1.Condition         `json:"conditions"`
 		Contracts  []v1alpha1.ContractStatus  `json:"contracts"`
 		Requests   []v1alpha1.ContractRequest `json:"requests"`
+		Attempt    *v1alpha1.ContractAttempt  `json:"attempt"`
 	} `json:"status"`
 }
 

@@ -2,6 +2,7 @@ package release
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -62,10 +63,14 @@ func (t *Terminator) poll(ctx context.Context) {
 		}
 		current[ws] = r
 		group.Go(func() error {
+			var err error
 			if r.stepOnce(ctx) {
-				if err := t.Export.Terminated(ctx, &all[i]); err != nil {
-					r.printOnce("workspace "+ws, "will be retried: "+err.Error())
-				}
+				err = t.Export.Terminated(ctx, &all[i])
+			} else {
+				err = t.Export.ReportBlocked(ctx, &all[i], r.cause)
+			}
+			if err != nil {
+				r.printOnce("workspace "+ws, "will be retried: "+err.Error())
 			}
 			return nil
 		})
@@ -98,13 +103,25 @@ func (r *run) stepOnce(ctx context.Context) bool {
 	case err != nil:
 		r.printOnce("workspace "+r.Workspace, "will be checked again: "+err.Error())
 	case has.count(Resources...) == 0:
-		r.printOnce("workspace "+r.Workspace, "is released")
+		r.printOnce("workspace "+r.Workspace, r.outcome())
 		return true
 	default:
 		_ = r.step(ctx, has) // step has already printed its errors.
 		r.printWaiting(has)
+		r.cause = r.causeOfWait(has)
 	}
 	return false
+}
+
+// causeOfWait returns why a release cannot finish by itself, or "".
+func (r *run) causeOfWait(has objects) string {
+	if obstacles := has.obstacles(); len(obstacles) > 0 {
+		return obstacles[0].Explain(r.Workspace)
+	}
+	if len(r.blocked) > 0 {
+		return fmt.Sprintf("%s. The server's operator can run `infra-apiserver kcp release %s --force` with --orphans=release or --orphans=leave", ErrOrphans, r.Workspace)
+	}
+	return ""
 }
 
 // logWriter writes the progress messages of a release to the log.

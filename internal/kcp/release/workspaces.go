@@ -22,6 +22,8 @@ type Workspace struct {
 	Objects map[string]int
 	// Orphans are the names of the AtprotoRepos that report orphans.
 	Orphans []string
+	// Obstacles is empty unless the workspace is gone, or its release has begun.
+	Obstacles []Obstacle
 }
 
 // Gone reports whether the workspace is marked as gone. At least one object must be counted in
@@ -34,7 +36,7 @@ func (s *Server) Workspaces(ctx context.Context) ([]Workspace, error) {
 	if err != nil {
 		return nil, err
 	}
-	by := map[string]*Workspace{}
+	by, objectsOf := map[string]*Workspace{}, map[string]objects{}
 	all.each(func(resource string, o *item) {
 		name := o.Annotations[export.ClusterAnnotation]
 		if name == "" {
@@ -43,8 +45,9 @@ func (s *Server) Workspaces(ctx context.Context) ([]Workspace, error) {
 		w := by[name]
 		if w == nil {
 			w = &Workspace{Name: name, Objects: map[string]int{}}
-			by[name] = w
+			by[name], objectsOf[name] = w, objects{}
 		}
+		objectsOf[name][resource] = append(objectsOf[name][resource], *o)
 		w.Objects[resource]++
 		if resource == repos && reportedOrphans(o) != "" {
 			w.Orphans = append(w.Orphans, o.Name)
@@ -58,7 +61,10 @@ func (s *Server) Workspaces(ctx context.Context) ([]Workspace, error) {
 		}
 	}, Resources...)
 	out := make([]Workspace, 0, len(by))
-	for _, w := range by {
+	for name, w := range by {
+		if has := objectsOf[name]; w.Gone() || has.releaseBegun() {
+			w.Obstacles = has.obstacles()
+		}
 		out = append(out, *w)
 	}
 	slices.SortFunc(out, func(a, b Workspace) int { return strings.Compare(a.Name, b.Name) })

@@ -60,7 +60,7 @@ func Start(t testing.TB, shards int) *KCP {
 	t.Helper()
 	k := &KCP{claims: true, objects: map[string]map[string]*unstructured.Unstructured{}}
 	for i := range shards {
-		k.shards = append(k.shards, &Shard{kcp: k, root: "/shard-" + string(rune('a'+i)) + "/services/apiexport/" + Provider + "/" + Export, workspaces: map[string]*workspace{}, deleted: map[string][]string{}})
+		k.shards = append(k.shards, &Shard{kcp: k, root: "/shard-" + string(rune('a'+i)) + "/services/apiexport/" + Provider + "/" + Export, workspaces: map[string]*workspace{}, deleted: map[string][]string{}, conditions: map[string][]metav1.Condition{}})
 	}
 	k.server = httptest.NewUnstartedServer(k)
 	k.server.EnableHTTP2 = true

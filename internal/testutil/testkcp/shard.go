@@ -18,7 +18,8 @@ type Shard struct {
 	kcp        *KCP
 	root       string
 	workspaces map[string]*workspace
-	deleted    map[string][]string // the remaining terminators of each deleted workspace
+	deleted    map[string][]string           // the remaining terminators of each deleted workspace
+	conditions map[string][]metav1.Condition // the conditions that terminators have set
 }
 
 // workspace is a workspace that binds the export.

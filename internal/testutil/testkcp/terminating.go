@@ -9,6 +9,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
@@ -40,6 +41,18 @@ func (s *Shard) Awaited(ws string) []string {
 	return slices.Clone(s.deleted[ws])
 }
 
+// DeletionMessage returns the message of the condition that a terminator has set on a deleted workspace, or "".
+func (s *Shard) DeletionMessage(ws string) string {
+	s.kcp.mu.Lock()
+	defer s.kcp.mu.Unlock()
+	for _, c := range s.conditions[ws] {
+		if c.Type == "WorkspaceContentDeleted" {
+			return c.Message
+		}
+	}
+	return ""
+}
+
 // The "terminating" method returns the path of the virtual workspace for the APIExport's
 // terminator. That virtual workspace lists the workspaces that are being deleted and are waiting
 // for the terminator.
@@ -67,12 +80,12 @@ func (s *Shard) logicalCluster(ws string) map[string]any {
 		"metadata": map[string]any{
 			"name": "cluster", "resourceVersion": "7", "deletionTimestamp": time.Unix(0, 0).UTC().Format(time.RFC3339), "annotations": map[string]any{"kcp.io/cluster": ws},
 		},
-		"status": map[string]any{"terminators": s.deleted[ws]},
+		"status": map[string]any{"terminators": s.deleted[ws], "conditions": s.conditions[ws]},
 	}
 }
 
-// serveTerminating lists the terminating workspaces. The only write that it accepts is a patch that
-// removes the APIExport's terminator.
+// serveTerminating lists the terminating workspaces. It accepts only a patch that sets conditions
+// or removes the APIExport's terminator.
 func (s *Shard) serveTerminating(w http.ResponseWriter, r *http.Request, ws, path string) {
 	awaited := s.deleted[ws]
 	switch {
@@ -87,10 +100,19 @@ func (s *Shard) serveTerminating(w http.ResponseWriter, r *http.Request, ws, pat
 	case r.Method == http.MethodPatch && slices.Contains(awaited, terminator) && path == logicalClusters+"/cluster/status":
 		var patch struct {
 			Metadata struct{ ResourceVersion string }
-			Status   struct{ Terminators []string }
+			Status   struct {
+				Terminators []string
+				Conditions  []metav1.Condition
+			}
 		}
 		left := slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return name == terminator })
-		if err := json.NewDecoder(r.Body).Decode(&patch); err != nil || patch.Metadata.ResourceVersion != "7" || !slices.Equal(patch.Status.Terminators, left) {
+		err := json.NewDecoder(r.Body).Decode(&patch)
+		if err == nil && patch.Status.Conditions != nil {
+			s.conditions[ws] = patch.Status.Conditions
+			write(w, http.StatusOK, s.logicalCluster(ws))
+			return
+		}
+		if err != nil || patch.Metadata.ResourceVersion != "7" || !slices.Equal(patch.Status.Terminators, left) {
 			Refuse(w, apierrors.NewConflict(clustersResource, "cluster", errors.New("only removing the terminator is supported")))
 			return
 		}
