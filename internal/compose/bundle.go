@@ -66,6 +66,8 @@ type Bundle struct {
 	pulled []string
 	// repositories has the repository of each of those services.
 	repositories map[string]string
+	// WithACL names the uploaded files whose access control lists the archive lacks. Only Project.Bundle sets it.
+	WithACL []string
 	manifest
 }
 
@@ -143,6 +145,7 @@ func (p *Project) Bundle(s Settings) (*Bundle, error) {
 	for {
 		fits, err := p.pack(b, listings)
 		if err != nil || fits {
+			b.WithACL = filesWithACL(listings)
 			return b, err
 		}
 		if len(listings) == 0 {

@@ -13,7 +13,7 @@ var guestScript []byte
 
 const (
 	root          = project.Root
-	dockerVolumes = "/var/lib/docker/volumes"
+	dockerVolumes = project.Volumes
 )
 
 // These scripts are part of the Infra. Changing one of them would replace the guest.

@@ -205,7 +205,7 @@ func (p *Project) placeInGuest(user, dir string, writable bool) error {
 	case system || !writable || project.Within(dir, "/etc") && err == nil && !info.IsDir():
 		p.warnf("the %s mounts the guest's own %s, which is not backed up", user, dir)
 	default:
-		p.warnf("the %s mounts the guest's own %s, which starts empty, and is backed up", user, dir)
+		p.warnf("the %s mounts the guest's own %s, which is backed up, and starts empty unless --import fills it", user, dir)
 		p.directories.Insert(dir)
 	}
 	return nil

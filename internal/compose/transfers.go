@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -65,25 +66,89 @@ func (p *Project) skippedMount(written string) string {
 	return found
 }
 
-// Import makes a volume a target, and returns its name in Docker. The user can give that name, or the one in the Compose file.
-func (p *Project) Import(s *Settings, name string) (string, error) {
-	keys := p.mountedVolumes()
-	i := slices.Index(keys, name)
-	if i < 0 {
-		i = slices.IndexFunc(keys, func(key string) bool { return p.model.Volumes[key].Name == name })
+// Import makes a volume or an absolute mount a target, and returns it.
+func (p *Project) Import(s *Settings, name string) (project.Target, error) {
+	t, err := p.importable(name)
+	if err != nil {
+		return t, err
 	}
-	if i < 0 {
-		return "", fmt.Errorf("no service mounts a named volume %q: use a name from the Compose file (%s); a relative path such as ./data needs no import",
-			name, cmp.Or(strings.Join(keys, ", "), "it has none"))
+	if !slices.ContainsFunc(s.Transfers.Targets, func(other project.Target) bool { return other.Key() == t.Key() }) {
+		s.Transfers.Targets = append(slices.Clone(s.Transfers.Targets), t)
 	}
-	v := p.model.Volumes[keys[i]]
+	return t, nil
+}
+
+// importable returns the target for a name. A volume can have its name in Docker, or the one in the Compose file.
+func (p *Project) importable(name string) (project.Target, error) {
+	if dir := path.Clean(name); p.directories.Has(dir) {
+		return project.Target{Dir: dir, Version: 1}, nil
+	} else if p.guestPaths.Has(dir) {
+		return project.Target{}, fmt.Errorf("%s is not backed up, because it is read-only or belongs to the system: use a named volume or a relative path", dir)
+	}
+	key, found := p.volumeKey(name)
+	if !found {
+		names := slices.Concat(p.mountedVolumes(), sets.List(p.directories))
+		return project.Target{}, fmt.Errorf("no service mounts a named volume %q: use a name or an absolute path from the Compose file (%s); "+
+			"a relative path such as ./data needs no import", name, cmp.Or(strings.Join(names, ", "), "it has none"))
+	}
+	v := p.model.Volumes[key]
 	if !isPlainVolume(&v) {
-		return "", fmt.Errorf("the volume %s has its own driver or options: remove them, or omit the import", keys[i])
+		return project.Target{}, fmt.Errorf("the volume %s has its own driver or options: remove them, or omit the import", key)
 	}
-	if !slices.ContainsFunc(s.Transfers.Targets, func(t project.Target) bool { return t.Volume == v.Name }) {
-		s.Transfers.Targets = append(slices.Clone(s.Transfers.Targets), project.Target{Volume: v.Name, Version: 1})
+	return project.Target{Volume: v.Name, VolumeKey: key, Version: 1}, nil
+}
+
+func (p *Project) volumeKey(name string) (key string, found bool) {
+	keys := p.mountedVolumes()
+	if slices.Contains(keys, name) {
+		return name, true
 	}
-	return v.Name, nil
+	if i := slices.IndexFunc(keys, func(key string) bool { return p.model.Volumes[key].Name == name }); i >= 0 {
+		return keys[i], true
+	}
+	return "", false
+}
+
+// Find returns the volume, the absolute mount or the uploaded mount that a flag names. A mount has the Version 0, even if it is large.
+func (p *Project) Find(s *Settings, name string) (project.Target, error) {
+	if _, isVolume := p.volumeKey(name); isVolume || p.guestPaths.Has(path.Clean(name)) {
+		t, err := p.importable(name)
+		if err != nil {
+			return t, err
+		}
+		return t, p.checkUnshared(t.Dir)
+	}
+	below := p.uploadPath(name)
+	switch u := p.uploads[below]; {
+	case u == nil || u.local == "":
+		return project.Target{}, errors.New("no service mounts such a volume or path: write it as the Compose file does")
+	case p.isSkipped(s, below):
+		return project.Target{}, errors.New(`that mount is skipped: to upload it again, add --skip-mount ""`)
+	}
+	return project.Target{Path: below, Nested: p.nestedIn(below)}, nil
+}
+
+// checkUnshared refuses an absolute mount that contains other data, which a replacement would discard as well. It accepts "".
+func (p *Project) checkUnshared(dir string) error {
+	for _, inner := range append(sets.List(p.guestPaths), root) {
+		if dir != "" && inner != dir && project.Within(inner, dir) {
+			return fmt.Errorf("that mount contains %s, which would be discarded too: use a named volume or a relative path instead", inner)
+		}
+	}
+	return nil
+}
+
+// DataNames returns what the user may have called the directory with the data of an import.
+func (p *Project) DataNames(t *project.Target) []string {
+	names := []string{path.Base(t.Name()), t.Volume}
+	for name := range p.model.Services {
+		for _, v := range p.model.Services[name].Volumes {
+			if v.Source == t.Name() {
+				names = append(names, path.Base(v.Target))
+			}
+		}
+	}
+	return names
 }
 
 func isPlainVolume(v *types.VolumeConfig) bool {
@@ -103,8 +168,13 @@ func (p *Project) mountedVolumes() []string {
 	return sets.List(keys)
 }
 
-// LocalPath returns where this computer has the mount of a target that Bundle has returned.
-func (p *Project) LocalPath(t *project.Target) string { return p.uploads[t.Path].local }
+// LocalPath returns where this computer has a mount, or "" if the project has no such mount. The argument is below project.Root.
+func (p *Project) LocalPath(below string) string {
+	if u := p.uploads[below]; u != nil {
+		return u.local
+	}
+	return ""
+}
 
 // applicable adapts the settings of an earlier revision to the project's mounts and volumes.
 func (p *Project) applicable(s Settings) Settings {
@@ -118,7 +188,8 @@ func (p *Project) applicable(s Settings) Settings {
 		switch {
 		case t.Volume != "" && i >= 0:
 			t.VolumeKey = volumes[i]
-		case t.Volume == "" && p.uploads[t.Path] != nil && !p.isSkipped(&s, t.Path):
+		case t.Dir != "" && p.directories.Has(t.Dir):
+		case !t.IsImport() && p.uploads[t.Path] != nil && !p.isSkipped(&s, t.Path):
 			t.Nested = p.nestedIn(t.Path)
 		default:
 			continue

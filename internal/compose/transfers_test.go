@@ -82,3 +82,49 @@ func TestImportNamesAPlainVolume(t *testing.T) {
 	_, err = p.Import(&s, "nfs")
 	require.ErrorContains(t, err, "its own driver or options")
 }
+
+func TestFlagsNameVolumesAndMounts(t *testing.T) {
+	project := files{"data/a": "a", "cache/b": "b", "compose.yaml": `{volumes: {data: {}},
+ services: {web: {image: a, volumes: ["data:/var/lib/app", "./data:/data", "./cache:/cache", "/opt/app/data:/state", "/opt/app/static:/static:ro"]}}}`}
+	p, err := load(t, project, Options{})
+	require.NoError(t, err)
+	s := &Settings{Skipped: []string{"./cache"}}
+	for name, want := range map[string]guestproject.Target{
+		"data": {Volume: "compose_data", VolumeKey: "data", Version: 1}, "./data/": {Path: "project/data"}, "/opt/app/data/": {Dir: "/opt/app/data", Version: 1},
+	} {
+		found, err := p.Find(s, name)
+		require.NoError(t, err)
+		assert.Equal(t, want, found)
+	}
+	for name, message := range map[string]string{"./cache": "is skipped", "./other": "no service mounts", "/opt/app/static": "is not backed up"} {
+		_, err := p.Find(s, name)
+		require.ErrorContains(t, err, message)
+	}
+	target, err := p.Import(s, "/opt/app/data")
+	require.NoError(t, err)
+	assert.Subset(t, p.DataNames(&target), []string{"data", "state"})
+	b, err := p.Bundle(*s)
+	require.NoError(t, err)
+	assert.Equal(t, []guestproject.Target{target}, b.Transfers.Targets)
+}
+
+func TestAbsoluteMountAroundOtherDataCannotBeNamed(t *testing.T) {
+	p, err := load(t, files{"compose.yaml": `{services: {web: {image: a, volumes: ["/opt/app:/a", "/opt/app/uploads:/b", "/srv:/c"]}}}`}, Options{})
+	require.NoError(t, err)
+	for name, inner := range map[string]string{"/opt/app": "/opt/app/uploads", "/srv": "/srv/compose"} {
+		_, err = p.Find(&Settings{}, name)
+		require.ErrorContains(t, err, "contains "+inner)
+	}
+	_, err = p.Find(&Settings{}, "/opt/app/uploads")
+	require.NoError(t, err)
+}
+
+func TestBundleKnowsWhichFilesItsMountsLose(t *testing.T) {
+	project := oneService(`volumes: ["./conf:/conf", "./conf/inner:/inner", "./gone:/gone"]`)
+	project["conf/a"], project["conf/tls/key"], project["conf/inner/b"], project["gone/c"] = "a", "key", "b", "c"
+	_, before, _ := pack(t, project, Options{}, Settings{})
+	delete(project, "conf/tls/key")
+	delete(project, "gone/c")
+	_, after, _ := pack(t, project, Options{}, Settings{})
+	assert.Equal(t, []guestproject.Deletion{{Mount: "project/conf", Names: [][]byte{[]byte("tls/key")}, Count: 1}}, after.Deletions(before))
+}

@@ -68,6 +68,7 @@ func (p *Project) list(below string) (l *listing, err error) {
 		return nil, err
 	}
 	err = filetree.Walk(l.dir, l.Omits, func(f filetree.File) error {
+		filetree.Examine(filepath.Join(l.dir, f.Path), &f)
 		l.files = append(l.files, f)
 		l.packedSize += headerSize + f.Size
 		if f.HasContent() {
@@ -79,6 +80,17 @@ func (p *Project) list(below string) (l *listing, err error) {
 		return nil
 	})
 	return l, err
+}
+
+func filesWithACL(listings []*listing) (names []string) {
+	for _, l := range listings {
+		for i := range l.files {
+			if l.files[i].ACL {
+				names = append(names, project.MountName(path.Join(l.Path, l.files[i].Path)))
+			}
+		}
+	}
+	return names
 }
 
 // nestedIn returns the other uploads in an upload, relative to it.

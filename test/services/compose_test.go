@@ -197,11 +197,11 @@ func (p *project) update(t testing.TB) {
 	p.write(t, "data/state", "changed here too")
 	require.NoError(t, os.RemoveAll(filepath.Join(p.dir, "site")))
 	p.write(t, "site/new/index.html", "second")
-	require.Regexp(t, `(?s)recreate miniflux: files project/miniflux.conf, project/site\n.*project/data has changed in the guest.*Backed up as .*miniflux updated`, p.deploy(t))
+	require.Regexp(t, `(?s)recreate miniflux: files project/miniflux.conf, project/site\n.*\./data has changed in the guest.*Backed up as .*miniflux updated`, p.deploy(t))
 	require.Equal(t, "/site/new second", p.in(t, "miniflux", "echo /site/* $(cat /site/new/index.html)"))
 	require.Contains(t, p.in(t, "miniflux", "cat /etc/miniflux.conf"), "=62")
 	require.Equal(t, db, p.containers(t, "db"))
-	require.Regexp(t, `(?s)project/data has changed in the guest.*miniflux unchanged`, p.deploy(t))
+	require.Regexp(t, `(?s)\./data has changed in the guest.*miniflux unchanged`, p.deploy(t))
 
 	p.ssh(t, "rm -r /srv/compose/project/site")
 	require.Contains(t, p.deploy(t), "miniflux started")

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/provider/container"
@@ -101,13 +102,13 @@ func (p *project) startPlainDocker(t *testing.T) {
 	p.sh(t, "kubectl infra scp compose.yaml old:/root/; docker compose up --wait; docker tag "+registryHost+"/miniflux:2 busybox")
 }
 
-// killDuringUpload kills a deploy when it has sent at least 100 MiB.
-func (p *project) killDuringUpload(t *testing.T, script string) {
+// killAt kills a deploy when it prints a line.
+func (p *project) killAt(t *testing.T, script, pattern string) {
 	cmd := p.shell(t, script)
 	messages, err := cmd.StderrPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
-	enough := regexp.MustCompile(`Uploading ./uploads: \d{3}[.\d]*Mi`)
+	enough := regexp.MustCompile(pattern)
 	for lines := bufio.NewScanner(messages); lines.Scan(); {
 		t.Log(lines.Text())
 		if enough.MatchString(lines.Text()) {
@@ -118,28 +119,64 @@ func (p *project) killDuringUpload(t *testing.T, script string) {
 	require.EqualError(t, cmd.Wait(), "signal: killed")
 }
 
+// wrapArchive turns db.tar into the archive of a backup tool.
+func (p *project) wrapArchive(t *testing.T) {
+	archive := p.sh(t, "mkdir -p backup/db; tar -C backup/db --numeric-owner -xf db.tar; tar --numeric-owner -cf backup.tar backup; rm -r backup; echo -n $PWD/backup.tar")
+	plain, err := os.ReadFile(archive)
+	require.NoError(t, err)
+	encoder, err := zstd.NewWriter(nil)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(archive+".zst", encoder.EncodeAll(plain, nil), 0o600))
+}
+
+const shopRows = ` exec -T db psql -U shop -Atc "SELECT count(*), md5(string_agg(item, '' ORDER BY id)) FROM orders"`
+
+// moveForReal writes more rows on both sides of a rehearsal, and replaces the guest's. It returns those of the old server.
+func (p *project) moveForReal(t *testing.T) (rows string) {
+	const insert = ` exec -T db psql -U shop -c "INSERT INTO orders SELECT id, md5(random()::text) FROM generate_series(%d, 200100) id"`
+	rehearse, move := pageScripts(t, "Rehearse the move"), pageScripts(t, "Move for real")[0]
+	p.sh(t, "docker compose up --wait; docker compose"+fmt.Sprintf(insert, 200001))
+	p.sh(t, "kubectl infra compose shop"+fmt.Sprintf(insert, 200091)+"; kubectl infra compose shop exec -T web sh -c 'echo photo >/uploads/rehearsal'")
+	rows, rehearsed := p.sh(t, "docker compose"+shopRows), p.sh(t, "kubectl infra compose shop"+shopRows)
+	p.sh(t, rehearse[0])
+	require.Regexp(t, "remove --import.*add --replace-data", p.sh(t, "! "+rehearse[1]))
+
+	p.killAt(t, move, "Updating the project")
+	wayBack := regexp.MustCompile("kubectl infra restore shop --from .*").FindString(p.sh(t, move))
+	require.Equal(t, rows, p.sh(t, "kubectl infra compose shop"+shopRows))
+	p.ssh(t, "test ! -e /srv/compose/project/uploads/rehearsal")
+
+	p.sh(t, wayBack)
+	require.Equal(t, rehearsed, p.sh(t, "kubectl infra compose shop"+shopRows))
+	p.ssh(t, "test -e /srv/compose/project/uploads/rehearsal")
+	require.NotRegexp(t, `Uploading ./uploads: \S+Mi`, p.sh(t, move), "the guest has all photos")
+	return rows
+}
+
 // TestMoveInAndOut follows docs/move-a-project.md.
 func TestMoveInAndOut(t *testing.T) {
 	t.Parallel()
-	const (
-		rows      = ` exec -T db psql -U shop -Atc "SELECT count(*), md5(string_agg(item, '' ORDER BY id)) FROM orders"`
-		checksums = `{ find uploads -type f -printf '%p %U:%G %m %Ts\n'; find uploads -type f -exec cksum {} +; } | LC_ALL=C sort | cksum`
-	)
-	p, moveIn := newShop(t), pageScripts(t, "Move in")
+	const checksums = `{ find uploads -type f -printf '%p %U:%G %m %Ts\n'; find uploads -type f -exec cksum {} +; } | LC_ALL=C sort | cksum`
+	p, rehearse := newShop(t), pageScripts(t, "Use an archive that you already have")[0]
 	p.write(t, "compose.yaml", shopProject)
 	p.startPlainDocker(t)
 	p.sh(t, `docker compose exec -T db psql -U shop -c "CREATE TABLE orders AS SELECT id, md5(random()::text) item FROM generate_series(1, 100000) id"`)
 	writeUploads(t, p.dir+"/uploads", 2000, 1<<30)
-	wantRows, wantFiles := p.sh(t, "docker compose"+rows), p.sh(t, "chown -R 33:33 uploads; "+checksums)
+	wantRows, wantFiles := p.sh(t, "docker compose"+shopRows), p.sh(t, "chown -R 33:33 uploads; "+checksums)
 	p.sh(t, pageScripts(t, "Start from a SQL dump")[0])
 	oldDir := p.dir
 
-	p.sh(t, moveIn[0])
-	p.killDuringUpload(t, moveIn[1])
+	p.sh(t, pageScripts(t, "Rehearse the move")[0])
+	p.wrapArchive(t)
+	require.Contains(t, p.sh(t, "! kubectl infra deploy --import db=backup.tar.zst && ! kubectl get infra shop"), "--import-dir 'db=backup/db'")
+	p.killAt(t, rehearse, `Uploading ./uploads: \d{3}[.\d]*Mi`)
 	require.Empty(t, p.ssh(t, "systemctl restart docker infra-compose; docker ps --all --quiet"))
-	require.Regexp(t, `(?s)Uploading ./uploads: \S+ of \d{1,3}(\.\d+)?Mi.*Starting web.*Backed up as`, p.sh(t, moveIn[1]))
-	require.Regexp(t, `(?s)has finished earlier.*shop unchanged`, p.sh(t, moveIn[1]))
-	require.Equal(t, wantRows, p.sh(t, "kubectl infra compose shop"+rows))
+	require.Regexp(t, `(?s)Uploading ./uploads: \S+ of \d{1,3}(\.\d+)?Mi.*Starting web.*Backed up as`, p.sh(t, rehearse))
+	require.Regexp(t, `(?s)has finished earlier.*shop unchanged`, p.sh(t, rehearse))
+	require.Equal(t, wantRows, p.sh(t, "kubectl infra compose shop"+shopRows))
+
+	wantRows = p.moveForReal(t)
+	require.Equal(t, wantRows, p.sh(t, "kubectl infra compose shop"+shopRows))
 	p.sh(t, pageScripts(t, "Scheduled jobs")[0])
 	source := p.ssh(t, "PGPASSWORD="+projectPassword+" psql -h 127.0.0.1 -p 15432 -U shop -Atc 'SELECT inet_client_addr()'")
 	require.Equal(t, "172.18.0.1", source, "the gateway also connects to the guest's loopback address")
@@ -151,11 +188,11 @@ func TestMoveInAndOut(t *testing.T) {
 	require.Regexp(t, `(?s)your copy lacks 2000 of the files.*Uploading ./dump.sql.*shop updated`, p.deploy(t, "--yes"))
 	p.infra(t, "resize", "--memory=1536Mi")
 	require.Regexp(t, `(?s)your copy lacks 2000 of the files.*shop unchanged`, p.deploy(t), "the move is no write")
-	require.Equal(t, "2000\n2000\n2000", p.in(t, "web", "cat /starts/files"))
+	require.Equal(t, "2000\n2000\n2000", p.in(t, "web", "busybox tail -n 3 /starts/files"))
 	p.sh(t, "kubectl infra compose shop exec -T web cat /dump.sql | cmp - dump.sql")
 
 	p.sh(t, "rmdir uploads; docker compose down --volumes")
 	p.sh(t, pageScripts(t, "Move out")[0])
-	require.Equal(t, wantRows, p.sh(t, "docker compose"+rows))
+	require.Equal(t, wantRows, p.sh(t, "docker compose"+shopRows))
 	require.Equal(t, wantFiles, p.sh(t, checksums))
 }

@@ -8,6 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
+// ErrHasData means that an import was refused, because its target has other data.
+var ErrHasData = errors.New("already has other data")
+
 func changedError(name string) error {
 	return fmt.Errorf("%s has changed during the copy: stop the old service first, and run the command again", printable.Line(name))
 }
@@ -29,8 +32,8 @@ func (s *Source) unreadable(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		remedy = "check the path"
-	case s.Target.Volume != "":
-		remedy = fmt.Sprintf("let root read it, as in: sudo tar -C DIRECTORY -cf - . | kubectl infra deploy --import %s=-", s.Target.VolumeKey)
+	case s.Target.IsImport():
+		remedy = fmt.Sprintf("let root read it, as in: sudo tar -C DIRECTORY -cf - . | kubectl infra deploy --import %s=-", s.Target.Name())
 	}
 	return fmt.Errorf("%s cannot be read: %s; %s", s.name(), printable.Line(err.Error()), remedy)
 }

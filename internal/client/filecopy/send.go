@@ -28,7 +28,7 @@ func (c *Copy) Send(ctx context.Context, ask Ask, revision project.SecretID) err
 	for _, step := range []func(*Source) error{
 		func(s *Source) error { return c.send(ctx, ask, s) },
 		(*Source).verify,
-		func(s *Source) error { return s.seal(ctx, ask, revision) },
+		func(s *Source) error { return c.seal(ctx, ask, s, revision) },
 	} {
 		for _, s := range c.Sources {
 			if !s.changed {
@@ -42,42 +42,89 @@ func (c *Copy) Send(ctx context.Context, ask Ask, revision project.SecretID) err
 	return nil
 }
 
+func (s *Source) begin(ctx context.Context, ask Ask, restart bool) (*project.Holding, error) {
+	result, err := ask(ctx, project.Request{Operation: project.Begin, Target: s.Target, Restart: restart, Replace: s.Replace}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return &result.Holding, nil
+}
+
 func (c *Copy) send(ctx context.Context, ask Ask, s *Source) error {
-	result, err := ask(ctx, project.Request{Operation: project.Begin, Target: s.Target, Restart: s.kind != tree}, nil)
+	holding, err := s.begin(ctx, ask, s.kind != tree)
 	if err != nil {
 		return err
 	}
-	if result.Holding.State == project.TargetData {
-		s.changed = false
-		return c.leaveData(s, result.Holding)
-	}
-	c.Filled = c.Filled || result.Holding.State == project.TargetLacking
-	missing := func(int) bool { return true }
-	if s.kind == tree {
-		difference, err := c.compare(ctx, ask, s)
-		if err != nil {
+	lacking := holding.State == project.TargetLacking
+	if s.Replace && s.discards == lacking || !s.Replace && holding.State == project.TargetData { // The target has changed since the plan.
+		if err := c.decide(ctx, ask, s, holding); err != nil || !s.changed {
 			return err
 		}
-		missing = difference.Missing.Has
+	}
+	s.earlier = holding.Replaced.Digest
+	c.Filled = c.Filled || lacking || s.discards
+	missing := everyFile
+	if s.kind == tree {
+		if missing, err = c.findMissing(ctx, ask, s); err != nil {
+			return err
+		}
 	}
 	if err := s.checkReadable(missing); err != nil {
 		return err
 	}
-	q := project.Request{Operation: project.Send, Target: s.Target}
-	for f := range s.contents(missing) {
-		q.Room += f.DiskSize()
-	}
+	q := project.Request{Operation: project.Send, Target: s.Target, Room: s.room(missing)}
 	meter := c.newMeter("Uploading "+s.Target.Describe(), s, missing)
 	_, err = ask(ctx, q, compressed(func(w io.Writer) error { return s.writeContents(ctx, w, missing, meter) }))
 	if err == nil && s.kind == archiveStream {
-		c.warnOfContents(s)
+		err = c.examine(ctx, s)
+	}
+	if err == nil {
+		c.warnOfACLs(s, missing)
 	}
 	return err
 }
 
-func (s *Source) seal(ctx context.Context, ask Ask, revision project.SecretID) error {
-	q := project.Request{Operation: project.Seal, Target: s.Target, SecretID: revision, Source: s.identity(), Delete: s.deletes}
-	_, err := ask(ctx, q, compressed(s.writeList))
+// findMissing selects the files of a tree that the guest needs. After a rehearsal, it already has most of them.
+func (c *Copy) findMissing(ctx context.Context, ask Ask, s *Source) (func(position int) bool, error) {
+	difference, err := c.compare(ctx, ask, s)
+	if err != nil {
+		return nil, err
+	}
+	if !s.discards {
+		return difference.Missing.Has, nil
+	}
+	c.User.Report("Looking for unchanged files in "+s.Target.Describe(), 0, 0)
+	q := project.Request{Operation: project.Reuse, Target: s.Target, Room: s.room(difference.Missing.Has)}
+	if _, err := ask(ctx, q, compressed(s.writeList)); err != nil {
+		return nil, err
+	}
+	if difference, err = c.compare(ctx, ask, s); err != nil {
+		return nil, err
+	}
+	return difference.Missing.Has, nil
+}
+
+// room returns the bytes that the selected files need in the spool.
+func (s *Source) room(selected func(position int) bool) (size int64) {
+	for f := range s.contents(selected) {
+		size += f.DiskSize()
+	}
+	return size
+}
+
+func (c *Copy) seal(ctx context.Context, ask Ask, s *Source, revision project.SecretID) error {
+	q := project.Request{Operation: project.Seal, Target: s.Target, SecretID: revision, Source: s.baseName(), Delete: s.deletes}
+	result, err := ask(ctx, q, compressed(s.writeList))
+	if err != nil {
+		return err
+	}
+	s.digest = result.Digest
+	if !s.discards || s.digest != s.earlier {
+		return nil
+	}
+	c.warnOfFinishedReplacement(s)
+	s.changed, s.discards = false, false
+	_, err = s.begin(ctx, ask, true) // This discards the upload.
 	return err
 }
 

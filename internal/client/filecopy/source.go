@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -21,12 +20,19 @@ const StandardInput = "-"
 
 // Source is where the files of a target come from.
 type Source struct {
+	// Target has the Version 0 if it is a small mount, which is a source only because of Replace.
 	Target project.Target
-	// Path is a mount on the user's computer. For a volume, it is a directory, a tar archive or StandardInput.
+	// Path is a mount on the user's computer. For an import, it is a directory, a tar archive or StandardInput.
 	Path  string
 	Input io.Reader
+	// Dir selects a directory of an import, and is "." for all of it. It is empty if the user has not chosen.
+	Dir string
+	// Names has what the user may have called the directory with an import's data, such as the name of the volume.
+	Names []string
+	// Replace is true if the user has allowed to discard the target's data.
+	Replace bool
 
-	// load sets the following fields. dir is Path without symbolic links.
+	// load sets the following fields. dir is the top of a tree, without symbolic links.
 	kind  sourceKind
 	dir   string
 	files []filetree.File
@@ -36,12 +42,18 @@ type Source struct {
 	stat    filetree.File
 	// foreignOwner is a path whose owner the guest cannot represent.
 	foreignOwner string
-	// wrapper is the only directory at the top of an archive, or empty.
-	wrapper string
+	wrapper      wrapper
 
-	// Planning sets the following fields.
-	planned, changed, deletes bool
+	// Planning sets the following fields. discards is true if the guest's present files are backed up, and then deleted.
+	planned, changed, deletes, discards bool
+	// digest identifies the files, once they were hashed or sealed. earlier is that of a replacement which was not acknowledged.
+	digest, earlier string
+	// backup is the ID of the backup that has the data which the source has replaced.
+	backup string
 }
+
+// isSmall reports whether the Secret carries the files.
+func (s *Source) isSmall() bool { return s.Target.Version == 0 }
 
 type sourceKind int
 
@@ -58,7 +70,7 @@ const (
 // name returns the source as the user would write it.
 func (s *Source) name() string {
 	switch {
-	case s.Target.Volume == "":
+	case !s.Target.IsImport():
 		return s.Target.Describe()
 	case s.Path == StandardInput:
 		return "the standard input"
@@ -66,23 +78,24 @@ func (s *Source) name() string {
 	return s.Path
 }
 
-// identity tells a repeated import from another one, wherever the user keeps the source.
-func (s *Source) identity() string { return strings.ToValidUTF8(filepath.Base(s.Path), "?") }
+// baseName is what plugins up to 7029ff5b know an import by.
+func (s *Source) baseName() string { return strings.ToValidUTF8(filepath.Base(s.Path), "?") }
 
 // load lists the source's files, unless it is a stream.
 func (s *Source) load(ctx context.Context) (err error) {
+	s.files = nil
 	if s.Path == StandardInput {
 		s.kind = archiveStream
 		return s.openArchive()
 	}
 	info, err := os.Stat(s.Path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && s.Target.Volume == "":
+	case errors.Is(err, fs.ErrNotExist) && !s.Target.IsImport() && !s.Replace:
 		s.kind = absent
 		return nil
 	case err != nil:
 		return s.unreadable(err)
-	case info.IsDir() || s.Target.Volume == "":
+	case info.IsDir() || !s.Target.IsImport():
 		s.kind = tree
 		return s.list(ctx)
 	case !info.Mode().IsRegular():
@@ -93,17 +106,50 @@ func (s *Source) load(ctx context.Context) (err error) {
 	if s.stat, err = filetree.Stat(s.Path); err != nil {
 		return err
 	}
-	return s.readArchive(func(_ *filetree.File, content io.Reader) error {
-		_, err := filetree.Copy(ctx, io.Discard, content)
+	return s.readArchive(func(f *filetree.File, content io.Reader) error {
+		var counter filetree.SparseWriter
+		_, err := filetree.Copy(ctx, &counter, content)
+		f.Holes = counter.Holes
 		return err
 	})
 }
 
+// hash reads all files of a source that was loaded, and returns the digest that the guest would record for them.
+func (s *Source) hash(ctx context.Context, meter *meter) (digest string, err error) {
+	if s.kind == tree {
+		err = s.hashFiles(ctx, everyFile, meter)
+	} else {
+		err = s.readArchive(func(f *filetree.File, content io.Reader) (err error) {
+			f.Digest, err = filetree.Hash(ctx, io.TeeReader(content, meter))
+			return err
+		})
+	}
+	files := make([]*filetree.File, len(s.files))
+	for i := range files {
+		files[i] = &s.files[i]
+	}
+	return filetree.TreeDigest(files), err
+}
+
+func everyFile(int) bool { return true }
+
+// hashFiles sets the digests of the selected files of a tree.
+func (s *Source) hashFiles(ctx context.Context, selected func(position int) bool, meter *meter) (err error) {
+	for f := range s.contents(selected) {
+		if f.Digest, err = filetree.HashFile(ctx, s.local(f)); err != nil {
+			return s.readError(err)
+		}
+		meter.add(f.Size)
+	}
+	return nil
+}
+
 func (s *Source) list(ctx context.Context) (err error) {
-	if s.dir, err = filepath.EvalSymlinks(s.Path); err != nil { // Docker also follows a link at the source.
+	if s.dir, err = filepath.EvalSymlinks(filepath.Join(s.Path, s.Dir)); err != nil { // Docker also follows a link at the source.
 		return s.unreadable(err)
 	}
 	err = filetree.Walk(s.dir, s.Target.Omits, func(f filetree.File) error {
+		filetree.Examine(s.local(&f), &f)
 		s.files = append(s.files, f)
 		return ctx.Err()
 	})
@@ -114,6 +160,13 @@ func (s *Source) list(ctx context.Context) (err error) {
 	if err := filetree.Check(s.files); err != nil {
 		return fmt.Errorf("%s: %w: rename it", s.name(), err)
 	}
+	if !s.Target.IsImport() {
+		return nil
+	}
+	if !s.files[0].Mode.IsDir() {
+		return fmt.Errorf("--import-dir %q is no directory in %s: name one that has the data", s.Dir, s.name())
+	}
+	s.wrapper = s.findWrapper(true, false)
 	return nil
 }
 
@@ -136,7 +189,7 @@ func (s *Source) openArchive() (err error) {
 		}
 		input = s.file
 	}
-	if s.archive, err = filetree.OpenArchive(input); err != nil {
+	if s.archive, err = filetree.OpenArchive(input, s.Dir); err != nil {
 		return s.invalidArchive(err)
 	}
 	return nil
@@ -156,20 +209,8 @@ func (s *Source) readArchive(visit func(*filetree.File, io.Reader) error) error 
 	}
 	s.files = s.archive.Files
 	s.limitOwners()
-	s.wrapper = wrapperOf(s.archive)
+	s.wrapper = s.findWrapper(s.archive.HasTop, s.archive.Absolute)
 	return nil
-}
-
-// wrapperOf returns the directory that contains everything else, as after `tar -c DIRECTORY` or `docker cp`.
-func wrapperOf(a *filetree.Archive) string {
-	if a.HasTop || !a.Files[1].Mode.IsDir() {
-		return ""
-	}
-	first := a.Files[1].Path
-	if slices.ContainsFunc(a.Files[1:], func(f filetree.File) bool { return !project.Within(f.Path, first) }) {
-		return ""
-	}
-	return first
 }
 
 func (s *Source) close() {
@@ -183,6 +224,14 @@ func (s *Source) close() {
 func (s *Source) size() (size int64) {
 	for i := range s.files {
 		size += s.files[i].DiskSize()
+	}
+	return size
+}
+
+// apparentSize is like size, but includes the holes.
+func (s *Source) apparentSize() (size int64) {
+	for i := range s.files {
+		size += s.files[i].DiskSize() + s.files[i].Holes
 	}
 	return size
 }

@@ -20,6 +20,9 @@ const AnnotationBackupsOnSameDisk = "hosting.socialweb.computer/backups-on-same-
 const ExportKeyAdvice = "only this installation has its recovery key, without which nobody can read the backups. " +
 	"Save it in a password manager: kubectl infra recovery-key export"
 
+const sameDiskAdvice = "the backups are on the same disk as the guest, so they would be lost together. " +
+	"Store them elsewhere: sudo infra-apiserver standalone setup --backups URL"
+
 // KeyNeverExported returns false if the user may not export the key, or if the server is too old to know.
 func KeyNeverExported(ctx context.Context, c *client.Client) (bool, error) {
 	response, err := c.Recovery().Keys(ctx, recovery.KeyRequest{Check: true})
@@ -46,8 +49,7 @@ func RecoveryWarnings(ctx context.Context, c *client.Client, g client.DeclaredGu
 		return nil
 	}
 	if p, err := c.CachedPair(ctx, g, contracts); err == nil && p.Current != nil && sharesDiskWithBackups(ctx, contracts, p.Current.Status.Winner) {
-		warnings = append(warnings, "the backups are on the same disk as the guest, so they would be lost together. "+
-			"Store them elsewhere: sudo infra-apiserver standalone setup --backups URL")
+		warnings = append(warnings, sameDiskAdvice)
 	}
 	if never, err := KeyNeverExported(ctx, contracts); err != nil {
 		warnings = append(warnings, "the server cannot tell whether you have saved the recovery key. If not, run: kubectl infra recovery-key export")
@@ -55,6 +57,18 @@ func RecoveryWarnings(ctx context.Context, c *client.Client, g client.DeclaredGu
 		warnings = append(warnings, ExportKeyAdvice)
 	}
 	return warnings
+}
+
+// RecoveryReminder returns one line in place of some RecoveryWarnings, or "". It names the command that shows them all.
+func RecoveryReminder(warnings []string) string {
+	const reminder = "The backups would not survive the loss of the server. For the remedy, run: "
+	switch {
+	case slices.Contains(warnings, sameDiskAdvice):
+		return reminder + "sudo infra-apiserver standalone status"
+	case slices.Contains(warnings, ExportKeyAdvice):
+		return reminder + "kubectl infra status"
+	}
+	return ""
 }
 
 func sharesDiskWithBackups(ctx context.Context, c *client.Client, host string) bool {

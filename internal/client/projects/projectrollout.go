@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/secrets"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -26,18 +27,15 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 		p.deployed = u.Project.Secret.Data
 	}
 	r.Deployed = project.SecretOf(p.deployed)
-	for _, route := range u.Project.Infra.Spec.Routes {
-		if route.Contract == client.GuestContract {
-			r.Routes = append(r.Routes, project.Route{Host: route.Host, Port: int(route.Port)})
-		}
-	}
+	r.Routes = watchedRoutes(u.Project.Infra.Spec)
 	if failing := compute.Condition(guest, v1alpha1.ConditionHealthy, metav1.ConditionFalse); failing != nil && len(guest.Spec.Checks) > 1 {
 		r.OtherFailure = failing.Message
 	}
 	err := r.Run(ctx)
 	u.publish(ctx, p.stored.Guest())
+	err = u.verifyFiles(ctx, p.stored.Guest(), err)
 	switch {
-	case r.State == rollout.Unchanged:
+	case r.State == rollout.Unchanged && err == nil:
 		if r.Kind == project.Pull {
 			u.Secret = p.deployed
 		}
@@ -50,6 +48,16 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 	return p.stored.Infra, err
 }
 
+// watchedRoutes returns the names and the TCP ports that lead to the project's guest.
+func watchedRoutes(spec *v1alpha1.InfraSpec) (routes []project.Route) {
+	for _, route := range tcproute.AllRoutes(spec) {
+		if _, isTCP := tcproute.Listen(route.Host); route.Contract == client.GuestContract {
+			routes = append(routes, project.Route{Host: route.Host, Port: int(route.Port), TCP: isTCP})
+		}
+	}
+	return routes
+}
+
 // publish waits until the guest's status shows what the runner reports. A project that the command has not changed may only
 // be starting, so its failure keeps the usual threshold.
 func (u *ProjectUpdate) publish(ctx context.Context, g client.DeclaredGuest) {
@@ -59,6 +67,7 @@ func (u *ProjectUpdate) publish(ctx context.Context, g client.DeclaredGuest) {
 	if result, err := u.runner.ask(project.Request{Operation: project.Check}, io.Discard); err == nil || result != nil && u.Rollout.Applied {
 		recheck(ctx, u.Options.Contracts, g, result)
 	}
+	u.abandonReplacement()
 }
 
 // liveProject implements rollout.Project.
@@ -81,7 +90,14 @@ func (p *liveProject) Ask(ctx context.Context, q project.Request) (*project.Resu
 
 func (p *liveProject) Supply(ctx context.Context) error { return p.supply(ctx, p.stored.Guest()) }
 
+func (p *liveProject) Replacements() []project.Replacement { return p.Files.Replacements() }
+
 func (p *liveProject) Review(ctx context.Context, plan *project.Plan) error {
+	if p.runner.version <= project.TransferVersion { // Its plan has no deletions.
+		if err := p.ConfirmDeletions(ctx); err != nil {
+			return err
+		}
+	}
 	return p.ProjectUpdate.Review(ctx, plan)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 
@@ -39,6 +40,8 @@ type ProjectUpdate struct {
 	Log io.Writer
 	// Review receives the plan before anything changes. An error cancels the update.
 	Review func(context.Context, *project.Plan) error
+	// ConfirmDeletions compares the mounts in the two Secrets, if the guest cannot tell which files they lose. An error cancels the update.
+	ConfirmDeletions func(context.Context) error
 	// AwaitFirstGuest waits until the guest of a project has its data and its Secret.
 	AwaitFirstGuest func(context.Context, *client.Deployment) (*client.Deployment, error)
 
@@ -59,9 +62,12 @@ func (u *ProjectUpdate) secretID() project.SecretID { return project.SecretOf(u.
 
 // requiredVersion returns the oldest protocol with which the update works.
 func (u *ProjectUpdate) requiredVersion() int {
+	isRecent := func(s *filecopy.Source) bool { return s.Replace || s.Target.Dir != "" }
 	switch {
-	case len(u.Files.Sources) > 0:
+	case slices.ContainsFunc(u.Files.Sources, isRecent):
 		return project.Version
+	case len(u.Files.Sources) > 0:
+		return project.TransferVersion
 	case u.Rollout.Watch > 0:
 		return project.WatchVersion
 	}
@@ -89,8 +95,11 @@ func (u *ProjectUpdate) askWithData(ctx context.Context, g client.DeclaredGuest,
 	if err != nil {
 		return nil, err
 	}
-	if q.Operation == project.Stage || q.Operation == project.BuildImages || q.Operation == project.Send {
+	if slices.Contains([]project.Operation{project.Stage, project.BuildImages, project.Reuse, project.Send}, q.Operation) {
 		q.HostFree = u.hostFree(ctx, g)
+	}
+	if u.runner.version <= project.TransferVersion { // It would send HTTP requests to a TCP port.
+		q.Routes = slices.DeleteFunc(slices.Clone(q.Routes), func(r project.Route) bool { return r.TCP })
 	}
 	if data != nil {
 		return u.runner.askWithData(q, u.Log, data)
@@ -132,10 +141,7 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *client.Deployment) (_
 		return nil, err
 	}
 	if u.hasSupplies() {
-		if err := u.supply(ctx, g); err != nil {
-			return nil, fmt.Errorf("%w; the guest waits for the next deploy", err)
-		}
-		if _, err := u.ask(ctx, g, project.Request{Operation: project.Expect, SecretID: u.secretID()}); err != nil {
+		if err := u.supplyFirstGuest(ctx, g); err != nil {
 			return nil, err
 		}
 	}
@@ -143,7 +149,7 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *client.Deployment) (_
 	u.Rollout.Applied = true
 	_, err = u.ask(ctx, g, project.Request{Operation: project.Await, SecretID: u.secretID()})
 	u.publish(ctx, g)
-	if err != nil {
+	if err := u.verifyFiles(ctx, g, err); err != nil {
 		return nil, err
 	}
 	u.Close()
@@ -152,6 +158,29 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *client.Deployment) (_
 	}
 	u.backUpNewData(ctx, g)
 	return g.Deployment, nil
+}
+
+// supplyFirstGuest completes a revision that the guest already has. That guest may have the data of an earlier one with the same name.
+func (u *ProjectUpdate) supplyFirstGuest(ctx context.Context, g client.DeclaredGuest) error {
+	err := u.supply(ctx, g)
+	if errors.Is(err, filecopy.ErrHasData) {
+		return fmt.Errorf("%w\nThe new guest has that data, and starts no service until you deploy again", err)
+	} else if err != nil {
+		return fmt.Errorf("%w; the guest waits for the next deploy", err)
+	}
+	expect := project.Request{Operation: project.Expect, SecretID: u.secretID()}
+	if replacements := u.Files.Replacements(); len(replacements) > 0 {
+		// No service stops for a revision that cannot run.
+		if _, err := u.ask(ctx, g, project.Request{Operation: project.Stage, Secret: project.SecretOf(u.Secret), Replacements: replacements}); err != nil {
+			return err
+		}
+		live := &liveProject{ProjectUpdate: u, stored: Project{Infra: g.Deployment}}
+		if expect.Backup, err = rollout.PauseAndBackUp(ctx, live, expect.SecretID); err != nil {
+			return err
+		}
+	}
+	_, err = u.ask(ctx, g, expect)
+	return err
 }
 
 func (u *ProjectUpdate) backUpNewData(ctx context.Context, g client.DeclaredGuest) {
@@ -179,7 +208,7 @@ func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (
 	}
 	g := u.Project.Guest()
 	guest, err := CheckUpdate(ctx, u.Options.Contracts, g)
-	moving := errors.Is(err, ErrMoving) && u.Project.Has(u.Secret) // An earlier run may have begun the move.
+	moving := errors.Is(err, ErrMoving) && u.Project.Has(u.Secret) && !u.Files.HasInstructions() // An earlier run may have begun the move.
 	switch {
 	case u.Rollout.ResumeOnly && errors.Is(err, ErrMoving):
 		return nil, err
@@ -206,6 +235,9 @@ func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (
 
 // updateBeforeStart edits the contract first, because its size or host may be why it has no guest.
 func (u *ProjectUpdate) updateBeforeStart(ctx context.Context, wanted *v1alpha1.Contract) (*client.Deployment, error) {
+	if err := u.ConfirmDeletions(ctx); err != nil {
+		return nil, fmt.Errorf("nothing was changed: %w", err)
+	}
 	p := &liveProject{ProjectUpdate: u, stored: *u.Project, paths: wanted.Data.Paths}
 	if err := p.save(ctx, u.Secret); err != nil {
 		return nil, err
@@ -225,7 +257,7 @@ func (u *ProjectUpdate) Preview(ctx context.Context) error {
 	if guest == nil {
 		return err
 	}
-	result, err := u.ask(ctx, u.Project.Guest(), project.Request{Operation: project.Preview, Secret: project.SecretOf(u.Secret)})
+	result, err := u.ask(ctx, u.Project.Guest(), project.Request{Operation: project.Preview, Secret: project.SecretOf(u.Secret), Replacements: u.Files.Replacements()})
 	if errors.Is(err, errNoRunner) {
 		u.Options.Warn("the guest can show a plan only after its next backup")
 		return nil

@@ -36,6 +36,8 @@ var ErrDisconnected = errors.New("the connection to the guest has failed")
 type runnerSession struct {
 	io.ReadWriteCloser
 	answers *bufio.Scanner
+	// version is that of the runner's protocol.
+	version int
 }
 
 func openRunner(ctx context.Context, connect Connect, g client.GuestRef, version int) (*runnerSession, error) {
@@ -43,7 +45,7 @@ func openRunner(ctx context.Context, connect Connect, g client.GuestRef, version
 	if err != nil {
 		return nil, err
 	}
-	s := &runnerSession{stream, bufio.NewScanner(stream)}
+	s := &runnerSession{ReadWriteCloser: stream, answers: bufio.NewScanner(stream)}
 	s.answers.Buffer(nil, maxAnswerBytes)
 	for range maxStartupLines {
 		var greeting project.Answer
@@ -52,7 +54,7 @@ func openRunner(ctx context.Context, connect Connect, g client.GuestRef, version
 		}
 		err = errNoRunner
 		if greeting.Version != nil {
-			if *greeting.Version >= version {
+			if s.version = *greeting.Version; s.version >= version {
 				return s, nil
 			}
 			break

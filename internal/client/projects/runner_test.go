@@ -65,7 +65,7 @@ func TestARefusalEndsTheData(t *testing.T) {
 		_ = json.NewEncoder(theirs).Encode(project.Answer{Request: q.ID, Result: &project.Result{Outcome: project.Refused, Message: "no space"}})
 		_, _ = io.Copy(io.Discard, theirs)
 	}()
-	s := &runnerSession{ours, bufio.NewScanner(ours)}
+	s := &runnerSession{ReadWriteCloser: ours, answers: bufio.NewScanner(ours)}
 	_, err := s.askWithData(project.Request{Operation: project.Send}, io.Discard, func(w io.Writer) error {
 		_, err := io.Copy(w, rand.Reader) // It has no end.
 		return err

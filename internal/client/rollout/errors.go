@@ -9,8 +9,8 @@ import (
 type RunnerError struct {
 	Outcome project.Outcome
 	Message string
-	// Disturbed is project.Result.Disturbed.
-	Disturbed bool
+	// Disturbed and TimedOut are those of the project.Result.
+	Disturbed, TimedOut bool
 }
 
 func (e *RunnerError) Error() string { return e.Message }
@@ -20,5 +20,5 @@ func ErrorOf(result *project.Result) error {
 	if result.Outcome == project.Succeeded {
 		return nil
 	}
-	return &RunnerError{result.Outcome, printable.Truncate(result.Message, 4<<10), result.Disturbed}
+	return &RunnerError{result.Outcome, printable.Truncate(result.Message, 4<<10), result.Disturbed, result.TimedOut}
 }

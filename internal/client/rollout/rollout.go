@@ -24,6 +24,8 @@ type Project interface {
 	Ask(ctx context.Context, q project.Request) (*project.Result, error)
 	// Supply has the guest build the images that it lacks, and sends the files that the Secret does not carry.
 	Supply(ctx context.Context) error
+	// Replacements returns the targets whose data the update discards. Supply can shorten the list.
+	Replacements() []project.Replacement
 	// Review shows the plan. An error cancels the update.
 	Review(ctx context.Context, plan *project.Plan) error
 	BackUp(ctx context.Context) (id string, _ error)
@@ -81,7 +83,8 @@ func (r *Rollout) Run(ctx context.Context) error {
 		Starting: r.start, Reverting: r.revert, Restarting: r.watch,
 	}
 	r.facts = facts{kind: r.Kind, unattended: r.Unattended, resumeOnly: r.ResumeOnly}
-	for r.State = first(r.Kind, r.Deployed.ID() == r.Wanted.ID()); steps[r.State] != nil; r.State = next(r.State, r.facts) {
+	unchanged := r.Deployed.ID() == r.Wanted.ID() && len(r.Project.Replacements()) == 0
+	for r.State = first(r.Kind, unchanged); steps[r.State] != nil; r.State = next(r.State, r.facts) {
 		if err := steps[r.State](ctx); err != nil {
 			return err
 		}
@@ -144,6 +147,7 @@ func (r *Rollout) stage(ctx context.Context) error {
 	}
 	result, err := r.require(ctx, project.Request{
 		Operation: project.Stage, Secret: r.Wanted, Kind: r.Kind, Pull: r.Pull, Retry: r.Retry, Unattended: r.Unattended, Routes: r.Routes,
+		Replacements: r.Project.Replacements(),
 	})
 	if err != nil {
 		return err
@@ -161,8 +165,15 @@ func (r *Rollout) stage(ctx context.Context) error {
 
 func (r *Rollout) backUp(ctx context.Context) (err error) {
 	r.Backup = ""
-	if err := r.Project.Review(ctx, r.plan); err != nil || r.SkipBackup {
+	if err := r.Project.Review(ctx, r.plan); err != nil {
 		return err
+	}
+	if len(r.Project.Replacements()) > 0 {
+		r.Backup, err = PauseAndBackUp(ctx, r.Project, r.Wanted.ID())
+		return err
+	}
+	if r.SkipBackup {
+		return nil
 	}
 	if r.Kind != project.Rollback {
 		if r.Backup, err = r.Project.BackUp(ctx); err != nil {
@@ -176,6 +187,23 @@ func (r *Rollout) backUp(ctx context.Context) (err error) {
 		r.Project.Warn("the rollback continues without a new backup, because " + err.Error())
 	}
 	return ctx.Err()
+}
+
+// PauseAndBackUp stops the services whose data a revision replaces, and returns the ID of a backup that has all their writes.
+// They start again if the session ends before project.Expect.
+func PauseAndBackUp(ctx context.Context, p Project, revision project.SecretID) (string, error) {
+	result, err := p.Ask(ctx, project.Request{Operation: project.Pause, SecretID: revision, Replacements: p.Replacements()})
+	if err != nil {
+		return "", err
+	}
+	if err := ErrorOf(result); err != nil {
+		return "", err
+	}
+	backup, err := p.BackUp(ctx)
+	if err != nil {
+		return "", fmt.Errorf("%w; no data is replaced without a backup, and the stopped services start again", err)
+	}
+	return backup, nil
 }
 
 func (r *Rollout) update(ctx context.Context) error { return r.switchTo(ctx, r.Wanted, r.Kind) }

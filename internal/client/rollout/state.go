@@ -10,12 +10,13 @@ import (
 // State is a step of an update, or its result.
 type State string
 
-// These are the steps, in their usual order. Nothing changes before Switching.
+// These are the steps, in their usual order. Nothing lasting changes before Switching.
 const (
 	// Observing checks the deployed revision. Resuming finishes the watch that an earlier run has begun for it.
 	Observing State = "Observing"
 	Resuming  State = "Resuming"
-	// Staging sends the files, and builds and pulls the images. BackingUp has the plan reviewed, and takes a backup.
+	// Staging sends the files, and builds and pulls the images. BackingUp has the plan reviewed, stops the services whose
+	// data is replaced, and takes a backup.
 	Staging   State = "Staging"
 	BackingUp State = "BackingUp"
 	// Switching records the update in the guest, and then writes the Secret.
@@ -60,8 +61,8 @@ type facts struct {
 func (f facts) healthy() bool { return f.works && !f.recorded.Broken() }
 
 // first returns the first step. An edit replaces the deployed revision, so the state of that revision does not matter.
-func first(kind project.Kind, sameSecret bool) State {
-	if sameSecret || kind == project.Pull {
+func first(kind project.Kind, unchanged bool) State {
+	if unchanged || kind == project.Pull {
 		return Observing
 	}
 	return Staging

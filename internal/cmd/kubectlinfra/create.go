@@ -39,6 +39,8 @@ type createOptions struct {
 	contract string
 	// sourceBytes is the size of the backup that --from names, or of the data that deploy sends, or 0.
 	sourceBytes int64
+	// needsDeploy is true for a project that cannot start without the files or the images that deploy sends.
+	needsDeploy bool
 }
 
 // newCreate returns `kubectl infra create`.
@@ -215,8 +217,11 @@ func (o *createOptions) awaitData(ctx context.Context, f *factory, c *client.Cli
 	switch {
 	case err != nil || id == "":
 	case o.from == "":
-		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups, so the guest has the data of backup %s; "+
-			"to start empty, run kubectl infra restore %s --from none", view.ShortID(id), path.Join(d.Name, o.contract)))
+		remedy := "to start empty, run kubectl infra restore " + path.Join(d.Name, o.contract) + " --from none"
+		if o.needsDeploy {
+			remedy = "to use other data, deploy with --replace-data"
+		}
+		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups, so the guest has the data of backup %s; %s", view.ShortID(id), remedy))
 	case from.None || !strings.HasPrefix(id, from.ID):
 		return fmt.Errorf("an earlier guest with this name has already used this --from, so this guest has the data of backup %s instead: "+
 			"upgrade the server, or choose another name", view.ShortID(id))

@@ -30,10 +30,10 @@ type deployOptions struct {
 	// createOptions has the flags that describe the guest.
 	createOptions
 	compose.Options
-	registryAuth                          string
-	skipped, imports                      []string
-	pull, build, rollback, yes, stopFirst bool
-	rollout                               rollout.Options
+	registryAuth                           string
+	skipped, imports, importDirs, replaced []string
+	pull, build, rollback, yes, stopFirst  bool
+	rollout                                rollout.Options
 }
 
 // newDeploy returns `kubectl infra deploy`.
@@ -51,7 +51,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 			"to a new guest after the update.\n\nIf you press Ctrl-C or --timeout expires, an update that has begun continues.",
 		Example: "  kubectl infra deploy\n  kubectl infra deploy blog -f compose.yaml -f compose.prod.yaml --env-file prod.env --memory 2Gi\n" +
 			"  kubectl infra deploy --pull --rollback-on-failure\n  kubectl infra deploy blog --rollback\n  kubectl infra deploy staging --from blog@latest\n" +
-			"  kubectl infra deploy --import db=db.tar.gz\n  kubectl infra deploy --dry-run -o yaml",
+			"  kubectl infra deploy --import db=db.tar.gz\n  kubectl infra deploy --import db=db.tar.gz --replace-data db --replace-data ./uploads\n  kubectl infra deploy --dry-run -o yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.validate(cmd, args); err != nil {
 				return err
@@ -81,8 +81,11 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringArrayVar(&o.Profiles, "profile", nil, `Profile whose services also run. You can repeat the flag. "" selects none.`)
 	flags.StringVar(&o.registryAuth, "registry-auth", "", `Docker's config.json with the passwords for private images. "" removes the passwords.`)
 	flags.StringArrayVar(&o.skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
-	flags.StringArrayVar(&o.imports, "import", nil, "Fill a named volume before its first use: VOLUME=SOURCE, where SOURCE is a directory, "+
-		"a tar file with or without gzip, or - for the standard input. You can repeat the flag. It is not remembered.")
+	flags.StringArrayVar(&o.imports, "import", nil, "Fill a named volume or an absolute mount that has no data: VOLUME=SOURCE, where SOURCE is a directory, "+
+		"a tar file that may be compressed with gzip, Zstandard or bzip2, or - for the standard input. You can repeat the flag. It is not remembered.")
+	flags.StringArrayVar(&o.importDirs, "import-dir", nil, `Import only one directory of a source: VOLUME=DIRECTORY, where "." is all of it. You can repeat the flag.`)
+	flags.StringArrayVar(&o.replaced, "replace-data", nil, "Volume or mounted path whose data in the guest is discarded for your import or your copy. "+
+		"The command first stops the services that use it, and takes a backup. You can repeat the flag. It is not remembered.")
 	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, including those of base images, and pin the images that it now names. "+
 		"With NAME, and without a Compose file in the current directory, this uses the deployed project, and builds nothing.")
 	o.addRolloutFlags(flags)
@@ -118,12 +121,12 @@ func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
 	case len(args) == 1:
 		o.Name = args[0]
 	}
-	for _, name := range []string{"pull", "build", "from", "skip-mount", "import", "rollback-on-failure", "unattended", "resume"} {
+	for _, name := range []string{"pull", "build", "from", "skip-mount", "import", "replace-data", "rollback-on-failure", "unattended", "resume"} {
 		if o.rollback && cmd.Flags().Changed(name) {
 			return usage(cmd, "--rollback cannot be combined with --%s", name)
 		}
 	}
-	return cmp.Or(o.checkTimeout(cmd), o.checkImports(cmd), o.completeRollout(cmd))
+	return cmp.Or(o.checkTimeout(cmd), o.checkImports(cmd), o.checkReplacements(cmd), o.completeRollout(cmd))
 }
 
 // deployRun is one run of `kubectl infra deploy`.

@@ -1,11 +1,13 @@
 package kubectlinfra
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -77,6 +79,23 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	require.Equal(t, "2 2Gi", second.Resources.CPU.String()+" "+second.Resources.Memory.String())
 	p.refuses(t, "--from applies only to a new project", deploy+" --from blog@latest")
 
+	dir := filepath.Dir(file)
+	require.NoError(t, exec.Command("git", "init", "--quiet", dir).Run())
+	require.NoError(t, os.Mkdir(dir+"/conf", 0o700))
+	for _, name := range []string{".gitignore", "conf/site", "conf/site.key"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("*.key\n"), 0o600))
+	}
+	write(`web: {image: nginx, volumes: ["./conf:/conf"]}`)
+	apply("")
+	require.NoError(t, os.Remove(dir+"/conf/site.key"))
+	p.refuses(t, `that Git ignores: "site.key"`, deploy)
+
+	write(`web: {image: nginx, volumes: ["/srv/new:/a"]}`)
+	apply("--import /srv/new=" + filepath.Dir(file))
+	p.refuses(t, "blog cannot start empty", "restore blog --from none")
+	p.change(t, "blog", func(o *v1alpha1.Infra) { o.Spec.Contracts[0].Data.Exclude = []string{"/srv/new/*.log"} })
+	p.refuses(t, `data.exclude has "/srv/new/*.log"`, deploy+" --replace-data /srv/new --import /srv/new="+filepath.Dir(file))
+
 	p.change(t, "blog", func(o *v1alpha1.Infra) { o.Spec.Contracts[0].PowerState = v1alpha1.PowerStopped })
 	write("web: {image: caddy}")
 	version := k.Run(t, "get", "secret/blog-compose", "-o", "jsonpath={.metadata.resourceVersion}")
@@ -139,11 +158,22 @@ func TestDeployChecksTheDataBeforeItCreatesAGuest(t *testing.T) {
 	project := `{name: blog, volumes: {db: {}}, services: {web: {image: nginx, volumes: ["db:/db", "./dump.sql:/dump.sql"]}}}`
 	require.NoError(t, os.WriteFile(dir+"/compose.yaml", []byte(project), 0o600))
 	require.NoError(t, os.WriteFile(dir+"/dump.sql", nil, 0o600))
-	require.NoError(t, os.Truncate(dir+"/dump.sql", 12<<30))
+	require.NoError(t, os.Truncate(dir+"/dump.sql", 20<<30))
+	require.NoError(t, os.Mkdir(dir+"/db", 0o700))
+	require.NoError(t, os.WriteFile(dir+"/db/rows", bytes.Repeat([]byte("row"), 1<<20), 0o600))
 	for flags, want := range map[string]string{
-		"":                                       "on a disk of 10Gi: add --storage 20Gi",
-		"--storage=20Gi --max-backup-size=1Gi":   "add --max-backup-size 25Gi",
+		"":                                       "blog created",
+		"--storage=2Gi":                          "on a disk of 2Gi: add --storage 5Gi",
+		"--max-backup-size=1Mi --import=db=DIR":  "add --max-backup-size ",
 		"--storage=40Gi -o yaml --import=db=DIR": "does not contain the files of the volume db, ./dump.sql",
+		"--replace-data=db":                      "the volume db has no source: add --import 'db=SOURCE'",
+		"--replace-data=dump.sql --skip-backup":  "cannot be combined with --skip-backup",
+		"--replace-data=dump.sql --rollback":     "--rollback cannot be combined with --replace-data",
+		"--replace-data=data":                    "no service mounts such a volume or path",
+		"--import-dir=db=db":                     "requires --import db=SOURCE",
+		"--import=db=DIR --import-dir=db=../db":  "where DIRECTORY is inside the source",
+		"--import=db=DIR --import-dir=data=db":   `no --import names "data"`,
+		"--import=db=DIR --import-dir=db=db":     "data needs 3Mi",
 		"--skip-mount=dump.sql":                  "names a file, which a new guest lacks",
 		"--import=db":                            "use VOLUME=SOURCE",
 		"--import=data=DIR":                      `no service mounts a named volume "data"`,
@@ -155,7 +185,7 @@ func TestDeployChecksTheDataBeforeItCreatesAGuest(t *testing.T) {
 		var messages strings.Builder
 		args := []string{"--kubeconfig", os.DevNull, "--server", down.URL, "deploy", "--dry-run", "-f", dir + "/compose.yaml"}
 		args = append(args, strings.Fields(strings.ReplaceAll(flags, "DIR", dir))...)
-		Run(t.Context(), args, Streams{In: strings.NewReader(""), Out: io.Discard, Err: &messages, Clock: clock.RealClock{}})
+		Run(t.Context(), args, Streams{In: strings.NewReader(""), Out: &messages, Err: &messages, Clock: clock.RealClock{}})
 		require.Contains(t, messages.String(), want, flags)
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // pack determines the data of the Secret.
 func (r *deployRun) pack(ctx context.Context) error {
-	for _, name := range []string{"registry-auth", "build", "skip-mount", "import", "profile", "env-file"} {
+	for _, name := range []string{"registry-auth", "build", "skip-mount", "import", "replace-data", "profile", "env-file"} {
 		if r.project == nil && !r.rollback && r.cmd.Flags().Changed(name) {
 			return fmt.Errorf("--%s requires the project's files, so run the command in its directory, or specify -f FILE", name)
 		}
@@ -31,13 +31,28 @@ func (r *deployRun) pack(ctx context.Context) error {
 		return err
 	}
 	r.update.Secret, r.transfers = bundle.Secret(credentials), bundle.Transfers
+	r.needsDeploy = len(bundle.Transfers.Targets) > 0 || r.project != nil && len(r.project.Builds) > 0
+	if names := bundle.WithACL; len(names) > 0 && !r.stored.Has(r.update.Secret) {
+		r.warn("the guest does not get the ACLs of these paths, so a service that depends on them needs to own the files: %s", project.Examples(names, len(names)))
+	}
+	r.update.ConfirmDeletions = func(ctx context.Context) error {
+		if r.deployed == nil {
+			return nil
+		}
+		return r.confirmDeletions(ctx, bundle.Deletions(r.deployed))
+	}
+	if r.stored.Infra == nil { // The new guest restores the files of the deleted project, and shows no plan.
+		if err := r.update.ConfirmDeletions(ctx); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+	}
 	if !r.pull {
 		return nil
 	}
 	if r.project == nil && bundle.Builds() {
 		r.warn("the built images keep their base images, because a build requires the project's directory")
 	}
-	if r.project == nil || r.stored.Has(r.update.Secret) {
+	if r.project == nil || r.stored.Has(r.update.Secret) && !r.update.Files.HasInstructions() {
 		r.update.Rollout.Kind = project.Pull
 	}
 	if bundle, err = bundle.WithPull(rand.Text()); err != nil {

@@ -19,10 +19,14 @@ func planLine(text string) string { return printable.Line(printable.Truncate(tex
 // review shows a plan. At a terminal, it asks before data or a variable is left behind.
 func (r *deployRun) review(ctx context.Context, plan *project.Plan) error {
 	r.steps.show("")
-	if len(plan.Changes) == 0 {
+	replacements := r.update.Files.Replacements()
+	if len(plan.Changes)+len(replacements) == 0 {
 		fmt.Fprintln(r.hints(), "Plan: no container is recreated")
 	} else {
 		fmt.Fprintln(r.hints(), "Plan:")
+	}
+	for i := range replacements {
+		fmt.Fprintln(r.hints(), "  replace  the data of", replacements[i].Target.Describe())
 	}
 	for _, change := range plan.Changes[:min(len(plan.Changes), maxPlanLines)] {
 		fmt.Fprintln(r.hints(), " ", planLine(describeChange(change)))
@@ -34,6 +38,9 @@ func (r *deployRun) review(ctx context.Context, plan *project.Plan) error {
 		for _, warning := range warnings[:min(len(warnings), maxPlanLines)] {
 			r.warn("%s", planLine(warning))
 		}
+	}
+	if err := r.confirmDeletions(ctx, plan.Deletions[:min(len(plan.Deletions), maxPlanLines)]); err != nil {
+		return err
 	}
 	if len(plan.LeftBehind) > 0 && r.pull && r.dryRun == dryRunNone && !r.yes && !prompt.IsTerminal(r.In) {
 		return errors.New("the pull would leave data behind: to accept that, deploy with --pull --yes")

@@ -126,6 +126,15 @@ func (r *deployRun) isUndecided(err error) bool {
 	return !r.disturbed && !r.update.Rollout.State.IsResult()
 }
 
+// longerStartAdvice says how to give the services of an update more time.
+func (r *deployRun) longerStartAdvice() string {
+	if os.Getenv(updatetimer.ResumesVariable) == "" {
+		return "allow it more time, as with --rollback-on-failure=1h"
+	}
+	return fmt.Sprintf("run sudo infra-apiserver standalone update %s -- --retry --rollback-on-failure=1h; to allow that time each night, "+
+		"append -- --rollback-on-failure=1h to ExecStart with sudo systemctl edit --full infra-update@%[1]s.service", r.Name)
+}
+
 // resumeAdvice says how to continue an interrupted update.
 func (r *deployRun) resumeAdvice() string {
 	if r.rollout.Watch > 0 && r.before != nil && !r.disturbed {

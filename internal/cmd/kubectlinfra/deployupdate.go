@@ -40,7 +40,7 @@ func (r *deployRun) newUpdate() *projects.ProjectUpdate {
 	return &projects.ProjectUpdate{
 		Client: r.client, Options: r.options, Project: r.stored, Connect: connectWithSSH(r.client, r.log),
 		Log: r.log, Review: r.review, AwaitFirstGuest: r.awaitFirstGuest, Complete: r.complete, Rollout: rollout.Rollout{Options: r.rollout},
-		Files: filecopy.Copy{Project: r.args(), User: copyingUser{r}},
+		Files: filecopy.Copy{User: copyingUser{r}},
 	}
 }
 
@@ -63,7 +63,9 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 		_, err = fmt.Fprintf(r.Out, "%s skipped: %v\n", wanted.Target, err)
 		return err
 	} else if err != nil {
-		return r.withRestoreAdvice(r.explain(ctx, err))
+		err = r.explain(ctx, err)
+		r.printWayBack(ctx, wanted)
+		return r.withRestoreAdvice(err)
 	}
 	if err := r.log.Flush(); err != nil {
 		return err
@@ -77,8 +79,18 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 	for _, warning := range routing.PortWarnings(ctx, r.options.Contracts, g, tcproute.AllRoutes(d.Spec)...) {
 		r.warn("%s", warning)
 	}
-	r.factory.warnOfRecovery(ctx, r.Streams, r.client, g)
+	r.warnOfRecovery(ctx, g)
+	r.printWayBack(ctx, d)
 	return r.offerRestore(ctx, g)
+}
+
+// warnOfRecovery gives a new project the full warnings. Later they take one line, so that they do not bury those of the update.
+func (r *deployRun) warnOfRecovery(ctx context.Context, g client.DeclaredGuest) {
+	if r.before == nil {
+		r.factory.warnOfRecovery(ctx, r.Streams, r.client, g)
+	} else if reminder := guestdata.RecoveryReminder(guestdata.RecoveryWarnings(ctx, r.client, g, r.options.Contracts)); reminder != "" {
+		fmt.Fprintln(r.Err, reminder)
+	}
 }
 
 func (r *deployRun) awaitFirstGuest(ctx context.Context, d *client.Deployment) (started *client.Deployment, _ error) {
@@ -138,6 +150,9 @@ func (r *deployRun) explain(ctx context.Context, err error) error {
 	}
 	if backup := r.update.Rollout.Backup; v1alpha1.IsBackupID(backup) && (state == rollout.RolledBack || state == rollout.RollbackFailed) {
 		r.backupToRestore = backup
+	}
+	if failure.TimedOut {
+		message += "; if a service was still migrating, " + r.longerStartAdvice()
 	}
 	switch {
 	case state == rollout.RolledBack:

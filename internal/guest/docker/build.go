@@ -43,10 +43,12 @@ func install(ctx context.Context, output io.Writer, program, name string) error 
 	}
 	fmt.Fprintln(output, "Installing", name)
 	var log bytes.Buffer
-	// An interrupted dpkg would need a repair.
-	apt := command(context.WithoutCancel(ctx), &log, "sh", "-ec", "apt-get update; "+
-		"DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends --no-upgrade -o DPkg::Lock::Timeout=300 "+name)
-	if err := apt.Run(); err != nil {
+	err := RunApt(ctx, output, func() error {
+		// An interrupted dpkg would need a repair.
+		return command(context.WithoutCancel(ctx), &log, "sh", "-ec", "apt-get update; "+
+			"DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends --no-upgrade "+name).Run()
+	})
+	if err != nil {
 		fmt.Fprint(output, log.String())
 		return fmt.Errorf("%s cannot be installed (%w)", name, err)
 	}

@@ -18,6 +18,8 @@ const (
 	Runner = "/var/lib/infra-guest/runner/infra-guest"
 	// Root contains the project's files and its revisions.
 	Root = "/srv/compose"
+	// Volumes contains Docker's volumes.
+	Volumes = "/var/lib/docker/volumes"
 	// SavedImages contains the images that are part of the data.
 	SavedImages = Root + "/.state/runner/images"
 	// Unit is the systemd service that runs the project.

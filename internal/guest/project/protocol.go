@@ -10,7 +10,9 @@ import (
 // These are versions of the protocol.
 const (
 	// Version increases whenever a plugin requires more of the runner.
-	Version = 4
+	Version = 5
+	// TransferVersion is enough for a transfer that replaces no data, and imports only into volumes.
+	TransferVersion = 4
 	// WatchVersion is enough for an update without a transfer.
 	WatchVersion = 3
 	// OldestVersion is enough for an update that also has no Watch.
@@ -42,6 +44,8 @@ const (
 	Watch Operation = "Watch"
 	// Previous returns the Archive for a rollback, and the Backup from before the update that it undoes.
 	Previous Operation = "Previous"
+	// WatchRestore watches the start of a project whose restored data comes from other images. Otherwise it succeeds at once.
+	WatchRestore Operation = "WatchRestore"
 )
 
 // Before Stage, a project that builds sends Unbuilt, the next three operations for each context that it needs, and BuildImages.
@@ -79,6 +83,8 @@ const (
 type Route struct {
 	Host string `json:"host"`
 	Port int    `json:"port"`
+	// TCP is true for a TCP route, whose protocol is unknown.
+	TCP bool `json:"tcp,omitempty"`
 }
 
 // These durations apply unless the user types one, which replaces both.
@@ -132,6 +138,9 @@ type Request struct {
 	Restart bool   `json:"restart,omitempty"`
 	// Delete is true if the user has agreed to delete the files that the list lacks.
 	Delete bool `json:"delete,omitempty"`
+	// Replace is true if the user has named the Target, so that its data may be discarded.
+	Replace      bool          `json:"replace,omitempty"`
+	Replacements []Replacement `json:"replacements,omitempty"`
 }
 
 // Answer is a message from the runner. A request gets any number of answers with a Log, and then one with a Result.
@@ -173,8 +182,12 @@ type Result struct {
 	Report     *projectreport.Report `json:"report,omitempty"`
 	Holding    Holding               `json:"holding,omitzero"`
 	Difference Difference            `json:"difference,omitzero"`
+	// Digest identifies the files that Seal has accepted.
+	Digest string `json:"digest,omitempty"`
 	// Disturbed is true if Watch was Interrupted because the user has stopped a service.
 	Disturbed bool `json:"disturbed,omitempty"`
+	// TimedOut is true if Watch has Failed while a service that kept running had not worked within the start timeout.
+	TimedOut bool `json:"timedOut,omitempty"`
 	// CanRollBack is true if Expect has found another revision that has worked, or Unbuilt has found any.
 	CanRollBack bool `json:"canRollBack,omitempty"`
 }
@@ -184,11 +197,22 @@ type Plan struct {
 	Changes []Change `json:"changes,omitempty"`
 	// Details describes what the changes imply, such as deleted files and new base images.
 	Details []string `json:"details,omitempty"`
+	// Deletions lists the small mounts that lose files.
+	Deletions []Deletion `json:"deletions,omitempty"`
 	// Skipped names the services that keep their images, because the newer ones were rolled back.
 	Skipped []string `json:"skipped,omitempty"`
 	// LeftBehind describes the data that no service uses after the update, and how to keep using it.
 	LeftBehind []string `json:"leftBehind,omitempty"`
 	Warnings   []string `json:"warnings,omitempty"`
+}
+
+// Deletion lists the files that an update deletes from a small mount, because the user's copy lacks them.
+type Deletion struct {
+	// Mount is below Root.
+	Mount string `json:"mount"`
+	// Names are relative to the mount, and need not be valid UTF-8. A very long list has fewer than Count.
+	Names [][]byte `json:"names"`
+	Count int      `json:"count"`
 }
 
 // Action is what happens to the containers of a service.

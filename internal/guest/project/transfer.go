@@ -1,11 +1,14 @@
 package project
 
 import (
+	"cmp"
+	"fmt"
 	"io/fs"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // A transfer brings files that the Secret does not carry. The guest keeps them apart until it switches to their revision.
@@ -22,6 +25,25 @@ const (
 	// Seal is like Offer, but fails if any content is missing. The switch to SecretID then puts the files in place.
 	Seal Operation = "Seal"
 )
+
+// To replace data, a transfer has Replace, and Pause and a backup precede Expect. The switch then discards the data.
+const (
+	// Reuse precedes Send, and is followed by the same list as Offer. It copies the target's files that may be the listed ones
+	// to the spool, which needs up to Room bytes.
+	Reuse Operation = "Reuse"
+	// Pause stops the services that use the Replacements of SecretID. They start again if the session ends before Expect.
+	Pause Operation = "Pause"
+	// Acknowledge says that the user has seen the backups of the last replacement, or has run another deploy since.
+	// Until then, a Holding has Replaced.
+	Acknowledge Operation = "Acknowledge"
+)
+
+// Replacement names a target whose data is discarded. A Target with the Version 0 is a small mount, which the Secret carries.
+type Replacement struct {
+	Target Target `json:"target"`
+	// Digest identifies the new files.
+	Digest string `json:"digest,omitempty"`
+}
 
 // TransfersFile is the file of a project's archive that contains Transfers. It is absent if they are empty.
 const TransfersFile = "transfers.json"
@@ -50,7 +72,7 @@ type Placeholder struct {
 	GID  int         `json:"gid"`
 }
 
-// Target is a large mount or an imported volume.
+// Target is a large mount, or a volume or an absolute mount that receives an import.
 type Target struct {
 	// Path is that of a mount below Root. Nested has the other mounts in it, relative to it.
 	Path   string   `json:"path,omitempty"`
@@ -60,14 +82,22 @@ type Target struct {
 	// Volume is the name of a volume in Docker, and VolumeKey is its name in the Compose file.
 	Volume    string `json:"volume,omitempty"`
 	VolumeKey string `json:"volumeKey,omitempty"`
+	// Dir is the path of an absolute mount in the guest.
+	Dir string `json:"dir,omitempty"`
 	// Version begins at 1, and increases when a deploy finds changes, so that those give a new revision.
 	Version int `json:"version"`
 }
 
+// IsImport reports whether only --import fills a target.
+func (t *Target) IsImport() bool { return t.Volume != "" || t.Dir != "" }
+
 // Key identifies a target in the guest's state.
 func (t *Target) Key() string {
-	if t.Volume != "" {
+	switch {
+	case t.Volume != "":
 		return Digest([]byte("volume " + t.Volume))[:16]
+	case t.Dir != "":
+		return Digest([]byte("directory " + t.Dir))[:16]
 	}
 	return Digest([]byte(t.Path))[:16]
 }
@@ -85,7 +115,18 @@ func (t *Target) Describe() string {
 	if t.Volume != "" {
 		return "the volume " + t.VolumeKey
 	}
-	return MountName(t.Path)
+	return t.Name()
+}
+
+// Name returns how a flag names the target.
+func (t *Target) Name() string { return cmp.Or(t.VolumeKey, t.Dir, MountName(t.Path)) }
+
+// GuestPath returns the directory or the file that has the target's data.
+func (t *Target) GuestPath() string {
+	if t.Volume != "" {
+		return path.Join(Volumes, t.Volume, "_data")
+	}
+	return cmp.Or(t.Dir, path.Join(Root, t.Path))
 }
 
 // MountName returns how a Compose file on any computer names a path below Root.
@@ -107,27 +148,36 @@ func MountName(below string) string {
 // ContentName returns the name under which the content of a path is sent.
 func ContentName(name string) string { return Digest([]byte(name))[:32] }
 
-// TargetState says whether a transfer may change a target.
-type TargetState string
-
-// These are the states.
-const (
-	// TargetLacking has no files, or only a part of a transfer.
-	TargetLacking TargetState = "Lacking"
-	// TargetCopy is a mount that has exactly the files that deploys have sent.
-	TargetCopy TargetState = "Copy"
-	// TargetData is a mount that has changed in the guest, or a volume with files.
-	TargetData TargetState = "Data"
-)
-
 // Holding describes what the guest has in a target.
 type Holding struct {
+	// State is a result of TargetState.Coarse.
 	State TargetState `json:"state"`
-	// Version and Source are those of the last finished transfer, if there was one.
+	// Version, Source and Digest are those of the last finished transfer, if there was one. Releases up to 7029ff5b recorded no Digest.
 	Version int    `json:"version,omitempty"`
 	Source  string `json:"source,omitempty"`
+	Digest  string `json:"digest,omitempty"`
 	// Unfinished is true if the target has a part of a later one.
 	Unfinished bool `json:"unfinished,omitempty"`
+	// Changed is a path that has changed in a mount that is data, if the guest knows one.
+	Changed string `json:"changed,omitempty"`
+	// Contents is set for an import, and if the request has Replace.
+	Contents Contents `json:"contents,omitzero"`
+	// Replaced is set until the user has seen the result of a replacement.
+	Replaced Replaced `json:"replaced,omitzero"`
+}
+
+// Contents summarizes the files of a target.
+type Contents struct {
+	Files      int       `json:"files"`
+	Bytes      int64     `json:"bytes"`
+	ModifiedAt time.Time `json:"modifiedAt"`
+}
+
+// Replaced describes the last replacement of a target's data.
+type Replaced struct {
+	// Digest identifies the new files, and Backup is the ID of the backup that has the earlier ones.
+	Digest string `json:"digest"`
+	Backup string `json:"backup"`
 }
 
 // Difference compares a list of files with a target.
@@ -140,6 +190,8 @@ type Difference struct {
 	// Unlisted counts the files that only the guest has, and Example is one of them.
 	Unlisted int    `json:"unlisted,omitempty"`
 	Example  string `json:"example,omitempty"`
+	// OtherOwners is true if a file that the guest has not compared before has another owner there. The guest keeps its own.
+	OtherOwners bool `json:"otherOwners,omitempty"`
 }
 
 // Selection has one bit for each position in a list.
@@ -155,3 +207,16 @@ func (s *Selection) Add(i int) {
 
 // Has reports whether a position is selected.
 func (s *Selection) Has(i int) bool { return i/8 < len(*s) && (*s)[i/8]&(1<<(i%8)) != 0 }
+
+// Examples quotes the first names of a list, and counts the others.
+func Examples[Name string | []byte](names []Name, count int) string {
+	const maxNamed = 5
+	var parts []string
+	for _, name := range names[:min(len(names), maxNamed)] {
+		parts = append(parts, fmt.Sprintf("%.120q", name))
+	}
+	if count > len(parts) {
+		parts = append(parts, fmt.Sprintf("and %d more", count-len(parts)))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -17,8 +17,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
@@ -81,15 +79,6 @@ func extract(root *os.Root, name string, h *tar.Header, content io.Reader) error
 		return err
 	}
 	return root.Chmod(name, h.FileInfo().Mode()&(fs.ModePerm|fs.ModeSetuid|fs.ModeSetgid|fs.ModeSticky))
-}
-
-// syncAll flushes the file system of a directory.
-func syncAll(dir string) error {
-	file, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(unix.Syncfs(int(file.Fd())), file.Close())
 }
 
 // identity is equal for revisions that give the same project with the same images. It ignores the script, the

@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 const (
@@ -88,16 +89,17 @@ func (r *Runner) guarded(ctx context.Context, step func(context.Context) error) 
 	return err
 }
 
+// hostRoom returns how many of its host's free bytes a step may use. A quarter remains for the services of all guests.
+func hostRoom(free int64) int64 { return max(free/4*3, minHostRoom) }
+
 // spareHost ends a step before it has filled the host's disk, which the guest cannot see. The host's free bytes may be nil.
-// A quarter of them remains for the services of all guests.
 func (r *Runner) spareHost(ctx context.Context, hostFree *int64, step func(context.Context) error) error {
 	if hostFree == nil {
 		return step(ctx)
 	}
 	before, _ := r.space()
-	room := max(*hostFree/4*3, minHostRoom)
 	return supervise(ctx, step, func() error {
-		if free, _ := r.space(); before-free > room {
+		if free, _ := r.space(); before-free > hostRoom(*hostFree) {
 			return errHostFull
 		}
 		return nil
@@ -130,7 +132,7 @@ func supervise(ctx context.Context, step func(context.Context) error, check func
 // memoryKills returns a value that changes whenever the kernel kills a process of the guest for lack of memory.
 func (f files) memoryKills() string {
 	for _, counters := range []string{guest.ContainerMemoryEvents, "/proc/vmstat"} { // Only a container has the first.
-		for line := range strings.Lines(text(f.path(counters))) {
+		for line := range strings.Lines(statedir.Text(f.Path(counters))) {
 			if strings.HasPrefix(line, "oom_kill ") {
 				return line
 			}

@@ -18,6 +18,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
@@ -41,26 +42,26 @@ type buildRecord struct {
 var errUnbuilt = errors.New("run kubectl infra deploy in the project's directory")
 
 func (f files) buildFile(image string) string {
-	return f.state(buildsDir, project.Digest([]byte(image)))
+	return f.State(buildsDir, project.Digest([]byte(image)))
 }
 
 // isSaved reports whether the data has all files of an image.
 func (f files) isSaved(pin string) bool {
-	saved, err := readJSON[savedImage](f.savedImageFile(pin))
-	return err == nil && saved.ID != "" && !slices.ContainsFunc(saved.blobs(), func(blob string) bool { return !exists(f.state(imagesDir, blob)) })
+	saved, err := statedir.ReadJSON[savedImage](f.savedImageFile(pin))
+	return err == nil && saved.ID != "" && !slices.ContainsFunc(saved.blobs(), func(blob string) bool { return !statedir.Exists(f.State(imagesDir, blob)) })
 }
 
 // isForeign reports whether a saved image is for the other architecture that guests can have.
 func (f files) isForeign(pin string) bool {
-	saved, _ := readJSON[savedImage](f.savedImageFile(pin))
-	config, _ := readJSON[struct{ Architecture string }](f.state(imagesDir, saved.Config)) // Docker reports a damaged image.
+	saved, _ := statedir.ReadJSON[savedImage](f.savedImageFile(pin))
+	config, _ := statedir.ReadJSON[struct{ Architecture string }](f.State(imagesDir, saved.Config)) // Docker reports a damaged image.
 	return config.Architecture != runtime.GOARCH && (config.Architecture == "amd64" || config.Architecture == "arm64")
 }
 
 // builtImage returns the ID of the saved image for a name. It returns "" if there is none, or if the data has brought
 // it from another architecture.
 func (f files) builtImage(image string) string {
-	record, _ := readJSON[buildRecord](f.buildFile(image)) // A new build replaces a damaged record.
+	record, _ := statedir.ReadJSON[buildRecord](f.buildFile(image)) // A new build replaces a damaged record.
 	if f.isSaved(record.ID) && (record.Architecture == runtime.GOARCH || !f.isForeign(record.ID)) {
 		return record.ID
 	}
@@ -88,7 +89,7 @@ func (r *Runner) build(ctx context.Context, q *project.Request, log io.Writer) e
 	if err := r.awaitDocker(ctx); err != nil {
 		return err
 	}
-	unlock, err := r.lock(ctx, imagesLock, filelock.Shared)
+	unlock, err := r.Lock(ctx, imagesLock, filelock.Shared)
 	if err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (r *Runner) build(ctx context.Context, q *project.Request, log io.Writer) e
 		if err := r.guarded(ctx, func(ctx context.Context) error { return r.saveImage(ctx, ids[image], q.Room) }); err != nil {
 			return fmt.Errorf("a built image cannot be saved: %w", err)
 		}
-		if err := r.writeJSON(r.buildFile(image), buildRecord{ids[image], r.now(), runtime.GOARCH, bases[image]}); err != nil {
+		if err := r.WriteJSON(r.buildFile(image), buildRecord{ids[image], r.now(), runtime.GOARCH, bases[image]}); err != nil {
 			return err
 		}
 	}
@@ -138,8 +139,8 @@ func (r *Runner) buildOne(ctx context.Context, b *project.Build, q *project.Requ
 	if len(b.Platforms) > 0 && !slices.ContainsFunc(b.Platforms, fits) {
 		return "", fmt.Errorf("its platform is %s, but the guest has %s: remove the attribute, or choose a host with --architecture", strings.Join(b.Platforms, ", "), own)
 	}
-	dir := r.run("build")   // It is in memory, because it has the secrets.
-	defer os.RemoveAll(dir) //nolint:errcheck // the next build replaces it
+	dir := r.Volatile("build") // It is in memory, because it has the secrets.
+	defer os.RemoveAll(dir)    //nolint:errcheck // the next build replaces it
 	args, err := r.buildArguments(b, dir, r.withoutRefusedLogins(ctx, q.Secret.Credentials, b.Bases))
 	if err != nil {
 		return "", err
@@ -159,7 +160,7 @@ func (r *Runner) buildOne(ctx context.Context, b *project.Build, q *project.Requ
 		}
 	}
 	// The builder recognizes a context that it has read before only if its own state lasts.
-	environment := []string{"DOCKER_CONFIG=" + dir, "BUILDX_CONFIG=" + r.local("buildx"), "BUILDX_GIT_INFO=false"}
+	environment := []string{"DOCKER_CONFIG=" + dir, "BUILDX_CONFIG=" + r.Local("buildx"), "BUILDX_GIT_INFO=false"}
 	if err := r.docker.Build(ctx, log, environment, append(args, fmt.Sprint("--pull=", pull), r.contextDir(b.Context))...); err != nil {
 		return "", fmt.Errorf("the build has failed (%w)%s", err, syntaxAdvice(b.Dockerfile))
 	}
@@ -187,7 +188,7 @@ func (r *Runner) buildArguments(b *project.Build, dir string, credentials []byte
 		args = append(args, "--build-context="+name+"=docker-image://"+b.Images[name])
 	}
 	for name, content := range contents {
-		if err := r.write(filepath.Join(dir, name), content); err != nil {
+		if err := r.Write(filepath.Join(dir, name), content); err != nil {
 			return nil, err
 		}
 	}
@@ -209,14 +210,14 @@ func (r *Runner) provideBase(ctx context.Context, image, id string) error {
 // forgetBuilds removes the records of the images that are not pinned, unless a deploy may be about to stage them. It
 // returns the images of those recent records.
 func (r *Runner) forgetBuilds(pins []string) (recent []string, _ error) {
-	entries, _ := os.ReadDir(r.state(buildsDir)) // The directory may not exist.
+	entries, _ := os.ReadDir(r.State(buildsDir)) // The directory may not exist.
 	for _, e := range entries {
-		switch record, _ := readJSON[buildRecord](r.state(buildsDir, e.Name())); {
+		switch record, _ := statedir.ReadJSON[buildRecord](r.State(buildsDir, e.Name())); {
 		case slices.Contains(pins, record.ID):
 		case r.now().Sub(record.At) < unstagedLifetime:
 			recent = append(recent, record.ID)
 		default:
-			if err := r.remove(r.state(buildsDir, e.Name())); err != nil {
+			if err := r.Remove(r.State(buildsDir, e.Name())); err != nil {
 				return nil, err
 			}
 		}

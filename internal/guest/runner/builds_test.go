@@ -19,6 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 )
 
 func builtApp(inputs string) spec {
@@ -45,12 +47,12 @@ func (g *guestModel) runningImage() string {
 func TestBuiltImagesAreData(t *testing.T) {
 	g := newGuest(t)
 	for _, inputs := range []string{"a", "b", "c"} {
-		g.now = g.now.Add(stableAfter)
+		g.now = g.now.Add(verdict.StableAfter)
 		g.deployBuilt(inputs)
 	}
 	require.Empty(t, g.builtImage(project.BuiltRepository+":a"), "no rollback can use it")
 	require.Len(t, g.d.images, 2)
-	require.NoDirExists(t, g.run("build"), "the secrets remain")
+	require.NoDirExists(t, g.Volatile("build"), "the secrets remain")
 
 	g.registryDown = true
 	g.move()
@@ -111,13 +113,13 @@ func TestImageOfAnotherArchitectureIsBuiltAgain(t *testing.T) {
 	const image = project.BuiltRepository + ":a"
 	g := newGuest(t)
 	g.deployBuilt("a")
-	saved, err := readJSON[savedImage](g.savedImageFile("built-1"))
+	saved, err := statedir.ReadJSON[savedImage](g.savedImageFile("built-1"))
 	require.NoError(t, err)
 	other := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
-	require.NoError(t, g.writeJSON(g.state(imagesDir, saved.Config), map[string]string{"ID": saved.ID, "architecture": other}))
+	require.NoError(t, g.WriteJSON(g.State(imagesDir, saved.Config), map[string]string{"ID": saved.ID, "architecture": other}))
 	require.Equal(t, "built-1", g.builtImage(image), "this guest has built it, so another build would give the same result")
 
-	require.NoError(t, g.writeJSON(g.buildFile(image), buildRecord{ID: saved.ID}))
+	require.NoError(t, g.WriteJSON(g.buildFile(image), buildRecord{ID: saved.ID}))
 	g.move()
 	g.settle()
 	require.Empty(t, g.builtImage(image))
@@ -177,7 +179,7 @@ func TestMirrorFollowsItsContext(t *testing.T) {
 		require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
 			if target, _ := os.Readlink(filepath.Join(dir, name)); target != "" {
 				found[name] = "->" + target
-			} else if found[name] = text(filepath.Join(dir, name)); e.IsDir() {
+			} else if found[name] = statedir.Text(filepath.Join(dir, name)); e.IsDir() {
 				found[name] = "/"
 			}
 			return err

@@ -17,7 +17,7 @@ func (s *session) unbuilt(ctx context.Context, q *project.Request) (result proje
 		return result, errFenced
 	}
 	if s.unlock == nil {
-		if s.unlock, err = s.lock(ctx, buildLock, filelock.Exclusive); err != nil {
+		if s.unlock, err = s.Lock(ctx, buildLock, filelock.Exclusive); err != nil {
 			return result, err
 		}
 	}

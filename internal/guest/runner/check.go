@@ -12,6 +12,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
@@ -68,24 +70,24 @@ func (r *Runner) examine(ctx context.Context, revision string, report *projectre
 	if w.id != a.Revision {
 		return nil, failCheck(projectreport.FilesMissing, "the project's state in "+project.Root+"/.state is missing or has changed: deploy the project again")
 	}
-	report.UpdatedAt = latest(a.UpdatedAt, w.migratedAt())
+	report.UpdatedAt = verdict.Latest(a.UpdatedAt, w.MigratedAt())
 	report.Newer, report.Skipped = r.newerImages(w.revision)
 	for _, u := range w.uploads {
-		if !exists(r.path(project.Root, u.path)) {
+		if !statedir.Exists(r.Path(project.Root, u.path)) {
 			return nil, failCheck(projectreport.FilesMissing, "the mount "+path.Join(project.Root, u.path)+" is missing")
 		}
 	}
-	v := decide(w, a)
-	if problems := slices.Concat(v.problems, v.stopped); len(problems) > 0 {
+	v := verdict.Decide(w.World, a)
+	if problems := slices.Concat(v.Problems, v.Stopped); len(problems) > 0 {
 		// A retry gives the services a new start, which must not hide the failure.
-		report.UpdateFails = w.update.isOpen() && (v.state == revisionFailed || !w.timeline.FailedAt.IsZero())
-		return nil, &checkError{join(problems), reported(problems)}
+		report.UpdateFails = w.Update.IsOpen() && (v.State == verdict.Failed || !w.Timeline.FailedAt.IsZero())
+		return nil, &checkError{join(problems), verdict.Reported(problems)}
 	}
-	return slices.Concat(a.Warnings, w.endless(), r.registryWarnings(w.revision)), nil
+	return slices.Concat(a.Warnings, w.Endless(), r.registryWarnings(w.revision)), nil
 }
 
 // checkAttempt returns an error unless the service has created the containers for a Secret.
-func (r *Runner) checkAttempt(a *attempt, id project.SecretID, revision string) error {
+func (r *Runner) checkAttempt(a *verdict.Attempt, id project.SecretID, revision string) error {
 	switch {
 	case revision != "" && (revision != id.Revision || a.Substitution != ""):
 		return failCheck(projectreport.NotApplied, "the guest has another revision")
@@ -97,15 +99,15 @@ func (r *Runner) checkAttempt(a *attempt, id project.SecretID, revision string) 
 		return r.explainMissingData(a)
 	case a.Secret == id && (a.Refusal != "" || a.Message != "" && a.CreatedAt.IsZero()):
 		return failCheck(projectreport.NotApplied, "the project's last update has failed: "+cmp.Or(a.Refusal, a.Message))
-	case a.Secret != id || a.CreatedAt.IsZero() || a.Phase == phaseStopped:
+	case a.Secret != id || a.CreatedAt.IsZero() || a.Phase == verdict.PhaseStopped:
 		return failCheck(projectreport.Starting, "the project is being started or updated")
 	}
 	return nil
 }
 
 // explainMissingData asks for no deploy during the restore of an older backup, because a deploy waits for the end of that restore.
-func (f files) explainMissingData(a *attempt) error {
-	if !exists(f.local(inheritedFile)) {
+func (f files) explainMissingData(a *verdict.Attempt) error {
+	if !statedir.Exists(f.Local(inheritedFile)) {
 		return failCheck(projectreport.DataMissing, a.Message)
 	}
 	return failCheck(projectreport.BackupLacksData, projectreport.Finding{Cause: projectreport.BackupLacksData}.String())
@@ -113,7 +115,7 @@ func (f files) explainMissingData(a *attempt) error {
 
 // restartRequired reports whether a package asks for a restart. Debian's Docker neither asks nor restarts after its upgrade.
 func (f files) restartRequired() bool {
-	running, err := os.Stat(f.path("/proc", text(f.path("/run/docker.pid")), "exe"))
-	installed, missing := os.Stat(f.path("/usr/sbin/dockerd"))
-	return exists(f.path("/run/reboot-required")) || err == nil && missing == nil && !os.SameFile(running, installed)
+	running, err := os.Stat(f.Path("/proc", statedir.Text(f.Path("/run/docker.pid")), "exe"))
+	installed, missing := os.Stat(f.Path("/usr/sbin/dockerd"))
+	return statedir.Exists(f.Path("/run/reboot-required")) || err == nil && missing == nil && !os.SameFile(running, installed)
 }

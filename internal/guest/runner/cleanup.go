@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
@@ -24,11 +25,11 @@ const stagedLifetime = time.Hour
 const repositoriesFile = "repositories.json"
 
 func (f files) rememberRepository(name string) error {
-	known, err := readJSON[[]string](f.local(repositoriesFile))
+	known, err := statedir.ReadJSON[[]string](f.Local(repositoriesFile))
 	if err != nil || slices.Contains(known, name) {
 		return err
 	}
-	return f.writeJSON(f.local(repositoriesFile), append(known, name))
+	return f.WriteJSON(f.Local(repositoriesFile), append(known, name))
 }
 
 // cleanUp deletes the revisions and the images that no rollback can use. It does nothing while a revision is being
@@ -37,12 +38,12 @@ func (r *Runner) cleanUp(ctx context.Context) error {
 	if r.revisionOf(active) == "" {
 		return nil
 	}
-	unlock, err := r.tryLock(imagesLock, filelock.Exclusive)
+	unlock, err := r.TryLock(imagesLock, filelock.Exclusive)
 	if unlock == nil {
 		return err
 	}
 	defer unlock()
-	if err := errors.Join(r.remove(r.local("work")), r.forgetSpools()); err != nil {
+	if err := errors.Join(r.Remove(r.Local("work")), r.store().ForgetSpools()); err != nil {
 		return err
 	}
 	pins, err := r.forgetRevisions()
@@ -65,7 +66,7 @@ func (r *Runner) forgetExpired() {
 	if r.fenced() || r.revisionOf(active) == "" {
 		return
 	}
-	if unlock, _ := r.tryLock(imagesLock, filelock.Exclusive); unlock != nil {
+	if unlock, _ := r.TryLock(imagesLock, filelock.Exclusive); unlock != nil {
 		defer unlock()
 		_, _ = r.forgetRevisions() // The cleanup reports the error.
 	}
@@ -77,7 +78,7 @@ func (r *Runner) forgetRevisions() (pins []string, _ error) {
 	if secret, err := r.readSecret(); err == nil {
 		wanted = append(wanted, secret.ID().Revision)
 	}
-	dirs, _ := filepath.Glob(r.state(strings.Repeat("[0-9a-f]", 64))) // The pattern is valid.
+	dirs, _ := filepath.Glob(r.State(strings.Repeat("[0-9a-f]", 64))) // The pattern is valid.
 	for _, dir := range dirs {
 		v, err := r.revision(filepath.Base(dir))
 		if err != nil {
@@ -88,18 +89,18 @@ func (r *Runner) forgetRevisions() (pins []string, _ error) {
 				return nil, err
 			}
 		}
-		stagedAt, _ := readJSON[time.Time](v.file(stagedFile))
+		stagedAt, _ := statedir.ReadJSON[time.Time](v.file(stagedFile))
 		if slices.Contains(wanted, v.id) || r.now().Sub(stagedAt) < stagedLifetime {
 			for _, pin := range v.pins {
 				pins = append(pins, pin)
 			}
 			continue
 		}
-		if err := r.rename(dir, r.local("work", v.id)); err != nil { // A revision is either complete or absent.
+		if err := r.Rename(dir, r.Local("work", v.id)); err != nil { // A revision is either complete or absent.
 			return nil, err
 		}
 	}
-	return pins, r.remove(r.local("work"))
+	return pins, r.Remove(r.Local("work"))
 }
 
 func (r *Runner) removeImages(ctx context.Context, pins []string) error {
@@ -111,7 +112,7 @@ func (r *Runner) removeImages(ctx context.Context, pins []string) error {
 		}
 		kept = append(kept, image.ID)
 	}
-	known, err := readJSON[[]string](r.local(repositoriesFile))
+	known, err := statedir.ReadJSON[[]string](r.Local(repositoriesFile))
 	if err != nil {
 		return err
 	}
@@ -148,20 +149,20 @@ func ownNames(image docker.Image, repositories []string) (names []string) {
 func (r *Runner) removeSavedImages(pins []string) error {
 	var kept []string
 	for _, pin := range pins {
-		saved, err := readJSON[savedImage](r.savedImageFile(pin))
+		saved, err := statedir.ReadJSON[savedImage](r.savedImageFile(pin))
 		if err != nil {
 			return err
 		}
 		kept = append(kept, r.savedImageFile(pin))
 		for _, blob := range saved.blobs() {
-			kept = append(kept, r.state(imagesDir, blob))
+			kept = append(kept, r.State(imagesDir, blob))
 		}
 	}
-	for _, dir := range []string{r.state(imagesDir), r.state(imagesDir, blobsDir)} { // No image may outlast its blobs.
+	for _, dir := range []string{r.State(imagesDir), r.State(imagesDir, blobsDir)} { // No image may outlast its blobs.
 		entries, _ := os.ReadDir(dir)
 		for _, e := range entries {
 			if name := filepath.Join(dir, e.Name()); !e.IsDir() && !slices.Contains(kept, name) {
-				if err := r.remove(name); err != nil {
+				if err := r.Remove(name); err != nil {
 					return err
 				}
 			}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
@@ -33,17 +35,17 @@ func (r *Runner) await(ctx context.Context, secret project.SecretID, request str
 	for deadline := r.now().Add(deliveryTimeout); ; {
 		a, err := r.status()
 		switch own := err == nil && matches(a.Secret) && (request == "" || slices.Contains(a.Requests, request)); {
-		case serial != 0 && (!own || a.Phase == phaseStopped):
+		case serial != 0 && (!own || a.Phase == verdict.PhaseStopped):
 			return interrupted
 		case own:
 			if a.Serial != serial {
 				serial, shown = a.Serial, 0
 			}
-			if content, _ := os.ReadFile(r.run("log")); len(content) > shown {
+			if content, _ := os.ReadFile(r.Volatile("log")); len(content) > shown {
 				_, _ = log.Write(content[shown:]) // The result reports a broken connection.
 				shown = len(content)
 			}
-			if a.Phase == phaseDone {
+			if a.Phase == verdict.PhaseDone {
 				return project.Result{Outcome: a.Outcome, Message: a.Message}
 			}
 		case r.now().After(deadline):
@@ -70,13 +72,13 @@ func (r *Runner) Again(ctx context.Context) error {
 	if err := r.takeOver(ctx); err != nil {
 		return err
 	}
-	if err := r.remove(r.state(active, updateFile)); err != nil {
+	if err := r.Remove(r.State(active, updateFile)); err != nil {
 		return err
 	}
 	id, err := r.request(secret.ID())
 	ctx, cancel := context.WithTimeoutCause(ctx, deliveryTimeout, errors.New("the guest has not begun the update"))
 	defer cancel()
-	for err == nil && exists(r.run("requests", id)) {
+	for err == nil && statedir.Exists(r.Volatile("requests", id)) {
 		err = sleep.For(ctx, pollInterval)
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 )
 
 // ComposeCommand returns the arguments and the additional environment of a Compose command in the project.
@@ -21,7 +22,7 @@ func (r *Runner) ComposeCommand(ctx context.Context, args []string, messages io.
 	if r.revisionOf(active) == "" {
 		return nil, nil, errors.New("the project has not started yet: kubectl infra deploy shows why")
 	}
-	config := r.run("docker", "config.json")
+	config := r.Volatile("docker", "config.json")
 	if err := os.MkdirAll(path.Dir(config), 0o700); err != nil {
 		return nil, nil, err
 	}
@@ -35,7 +36,7 @@ func (r *Runner) ComposeCommand(ctx context.Context, args []string, messages io.
 	if err != nil {
 		return nil, nil, err
 	}
-	v, args := &revision{dir: r.state(active)}, append(flags, args...)
+	v, args := &revision{dir: r.State(active)}, append(flags, args...)
 	return append([]string{"docker", "compose"}, v.composeArgs(args...)...), []string{"DOCKER_CONFIG=" + path.Dir(config)}, nil
 }
 
@@ -74,14 +75,14 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 	var finished []string
 	for _, s := range v.services {
 		// The command run creates its own container.
-		if m := records[s.name]; m.concluded() && (verb == "run" || !slices.Contains(named, s.name)) {
+		if m := records[s.name]; m.Concluded() && (verb == "run" || !slices.Contains(named, s.name)) {
 			finished = append(finished, s.name)
 			switch {
 			case slices.Contains(named, s.name):
 			case createsContainers(verb) && v.sharesVolumes(s) && v.startsImplicitly(s, named, command):
 				return nil, fmt.Errorf("this command would run the migration %s again, because another service names it in volumes_from: "+
 					"use start, restart or exec, or specify --no-deps and a service; to repeat the migration, run up %[1]s", s.name)
-			case m.State != migrationSucceeded:
+			case m.State != verdict.MigrationSucceeded:
 				fmt.Fprintf(messages, "Warning: the migration %s has not succeeded, and this command does not run it again.\n", s.name)
 			}
 		}
@@ -90,8 +91,8 @@ func (r *Runner) skipMigrations(args []string, messages io.Writer) ([]string, er
 		return nil, nil
 	}
 	override := map[string]any{"services": v.withoutMigrations(finished, verb)}
-	file := r.run("overrides", project.Digest(fmt.Append(nil, override))+".json")
-	return []string{"--file", file}, r.writeJSON(file, override)
+	file := r.Volatile("overrides", project.Digest(fmt.Append(nil, override))+".json")
+	return []string{"--file", file}, r.WriteJSON(file, override)
 }
 
 // selection returns the services that a command names.

@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 // mirror is the guest's copy of a context. It is not part of the data. Its index exists only while it matches the files.
@@ -29,7 +30,7 @@ type mirror struct {
 
 var contextKey = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-func (f files) contextDir(key string) string { return f.local("contexts", key, "files") }
+func (f files) contextDir(key string) string { return f.Local("contexts", key, "files") }
 
 func (m *mirror) indexFile() string { return m.dir + ".json" }
 
@@ -40,9 +41,9 @@ func (f files) compare(key string, buckets []string) (*mirror, error) {
 	}
 	m := &mirror{dir: f.contextDir(key)}
 	var err error
-	if m.index, err = readJSON[map[string]project.File](m.indexFile()); err != nil || m.index == nil || !exists(m.dir) {
+	if m.index, err = statedir.ReadJSON[map[string]project.File](m.indexFile()); err != nil || m.index == nil || !statedir.Exists(m.dir) {
 		m.index = map[string]project.File{}
-		if err := f.remove(m.dir); err != nil {
+		if err := f.Remove(m.dir); err != nil {
 			return nil, err
 		}
 	}
@@ -82,7 +83,7 @@ func (f files) upload(m *mirror, compressed io.Reader) (err error) {
 		return err
 	}
 	defer root.Close() //nolint:errcheck // it is only a handle
-	if err := f.remove(m.indexFile()); err != nil {
+	if err := f.Remove(m.indexFile()); err != nil {
 		return err
 	}
 	if err := m.removeOutdated(root); err != nil {
@@ -92,10 +93,10 @@ func (f files) upload(m *mirror, compressed io.Reader) (err error) {
 	for i := 0; i < len(m.listed) && err == nil; i++ {
 		err = m.put(root, m.listed[i], contents)
 	}
-	if synced := syncAll(m.dir); synced != nil {
+	if synced := statedir.SyncAll(m.dir); synced != nil {
 		return errors.Join(err, synced)
 	}
-	return errors.Join(err, f.writeJSON(m.indexFile(), m.index))
+	return errors.Join(err, f.WriteJSON(m.indexFile(), m.index))
 }
 
 // removeOutdated removes what the list lacks, or has with another type.
@@ -161,10 +162,10 @@ func receive(root *os.Root, f project.File, contents io.Reader) error {
 
 // keepContexts deletes all other contexts.
 func (f files) keepContexts(keys []string) error {
-	entries, _ := os.ReadDir(f.local("contexts")) // The directory may not exist.
+	entries, _ := os.ReadDir(f.Local("contexts")) // The directory may not exist.
 	for _, e := range entries {
 		if !slices.Contains(keys, e.Name()) {
-			if err := f.remove(f.local("contexts", e.Name())); err != nil {
+			if err := f.Remove(f.Local("contexts", e.Name())); err != nil {
 				return err
 			}
 		}

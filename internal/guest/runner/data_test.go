@@ -12,6 +12,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 func TestVolumesFromKeepsTheVolumeOfAnImage(t *testing.T) {
@@ -30,12 +31,12 @@ func TestVolumesFromKeepsTheVolumeOfAnImage(t *testing.T) {
 	require.Equal(t, []docker.Mount{released}, g.container("db").Mounts)
 }
 
-func TestPlanCountsDeletedFiles(t *testing.T) {
+func TestPlanNamesDeletedFiles(t *testing.T) {
 	g := deployed(t)
 	next := application("app:1", succeeds, "second")
 	require.Empty(t, g.deploy(next, project.Succeeded).Details)
 	next.files = map[string]string{".gitkeep": ""}
-	require.Regexp(t, `^\[2 of the files in project/site will be deleted`, g.deploy(next, project.Succeeded).Details)
+	require.Regexp(t, `^\[2 of the files in ./site will be deleted, because your copy lacks them: "about", "index"`, g.deploy(next, project.Succeeded).Details)
 }
 
 func TestVanishedImageDoesNotFillTheDisk(t *testing.T) {
@@ -43,13 +44,13 @@ func TestVanishedImageDoesNotFillTheDisk(t *testing.T) {
 	g.dropped[g.tags["app:1"]] = true
 	g.space = func() (free, total int64) { return minReserve, 10 << 30 }
 	require.ErrorContains(t, g.ProtectImages(t.Context()), "too little disk space")
-	require.NoDirExists(t, g.state(imagesDir))
+	require.NoDirExists(t, g.State(imagesDir))
 }
 
 func TestUnattendedUpdateLeavesNoDataBehind(t *testing.T) {
 	t.Parallel()
 	p := newPlugin(t, services(`web: {image: "db:1"}`))
-	p.put(p.path("/volumes", project.AnonymousVolume("web", "/var/lib/db"), "rows"), "data")
+	p.put(p.Path("/volumes", project.AnonymousVolume("web", "/var/lib/db"), "rows"), "data")
 	p.file = services(`web: {image: "app:1"}`) // The new image declares no such volume.
 	_, err := p.pull(nightly)
 	require.ErrorContains(t, err, "no service uses the volume")
@@ -67,7 +68,7 @@ func TestComposeCommandSkipsAMigrationUnlessItNamesIt(t *testing.T) {
 		if added := args[6 : len(args)-len(strings.Fields(command))]; want == "" {
 			require.Empty(t, added, command)
 		} else {
-			require.Contains(t, text(added[1]), want, command)
+			require.Contains(t, statedir.Text(added[1]), want, command)
 		}
 	}
 }
@@ -100,7 +101,7 @@ func TestComposeCommandRefusesAMigrationThatItCannotSkip(t *testing.T) {
 func TestReportHasTheNotes(t *testing.T) {
 	p := watchedApplication(t)
 	require.False(t, p.report().RestartRequired)
-	p.put(p.path("/run/reboot-required"), "")
+	p.put(p.Path("/run/reboot-required"), "")
 	p.push("db:1")
 	require.NoError(t, p.ProtectImages(t.Context()))
 	require.True(t, p.report().RestartRequired)
@@ -109,11 +110,11 @@ func TestReportHasTheNotes(t *testing.T) {
 
 func TestAnUpgradeOfDockerRequiresARestart(t *testing.T) {
 	p := watchedApplication(t)
-	installed := p.path("/usr/sbin/dockerd")
+	installed := p.Path("/usr/sbin/dockerd")
 	p.put(installed, "old")
-	p.put(p.path("/run/docker.pid"), "42")
-	require.NoError(t, os.MkdirAll(p.path("/proc/42"), 0o700))
-	require.NoError(t, os.Link(installed, p.path("/proc/42/exe")))
+	p.put(p.Path("/run/docker.pid"), "42")
+	require.NoError(t, os.MkdirAll(p.Path("/proc/42"), 0o700))
+	require.NoError(t, os.Link(installed, p.Path("/proc/42/exe")))
 	require.False(t, p.report().RestartRequired)
 
 	require.NoError(t, os.Remove(installed))

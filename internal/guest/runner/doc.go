@@ -11,8 +11,8 @@
 // Only a deploy builds, because only the plugin has the sources. It does so before it stages, and the images become data.
 // A deploy also sends large mounts and imports. They wait in a spool outside the data, and the switch puts them in place.
 //
-// The decisions are functions without I/O: [nextAttempt], [planTransfer], [planSwitch], [planStart], [decide] and [describe]. Only [decide]
-// says whether a revision works. Every phase can be repeated, so a runner that has crashed continues with the phase in its status.
+// The decisions are functions without I/O: [planSwitch], [describe], and those of package verdict. Package transfer has the spool.
+// Every phase can be repeated, so a runner that has crashed continues with the phase in its status.
 //
 // The state below project.Root is part of the backups. The script that ran projects before this package also
 // understands it, because a new guest runs that script if the Secret still has it:
@@ -22,5 +22,6 @@
 //	.state/good, previous  links to the last two revisions that have worked
 //	.state/stable          a link to the last revision that has worked for some time
 //	.state/mounts/KEY      the record of an upload
+//	.state/mounts/KEY.next the digest of the upload that replaces a mount after this backup
 //	.state/runner/         saved images, the results of builds and transfers, rejected images, used pull tokens, and the last answers of the registries
 package runner

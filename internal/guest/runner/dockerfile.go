@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 // matches compiles its pattern at each call, so that the project's check does not pay for that when it starts.
@@ -76,8 +77,8 @@ func (f files) movedBases(old, v *revision) (details []string) {
 		if before == nil {
 			continue
 		}
-		was, _ := readJSON[buildRecord](f.buildFile(before.image)) // A pulled image has no record.
-		is, _ := readJSON[buildRecord](f.buildFile(s.image))
+		was, _ := statedir.ReadJSON[buildRecord](f.buildFile(before.image)) // A pulled image has no record.
+		is, _ := statedir.ReadJSON[buildRecord](f.buildFile(s.image))
 		for _, base := range slices.Sorted(maps.Keys(is.Bases)) {
 			if earlier := was.Bases[base]; earlier != "" && earlier != is.Bases[base] {
 				details = append(details, fmt.Sprintf("The service %s also gets another base image, because the tag %s has moved.", s.name, base))

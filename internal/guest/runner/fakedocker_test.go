@@ -21,6 +21,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 // fakeDocker models Docker 26 and Compose 2.26. A service's command says what its container does: see [guestModel.tick].
@@ -166,7 +167,7 @@ func (d *fakeDocker) CreateVolume(_ context.Context, name string, labels map[str
 		if stateOfVolume(volume{Name: name}, d.volumes) == volumeAbsent {
 			d.volumes = append(d.volumes, created)
 		}
-		return os.MkdirAll(d.g.path(created.Mountpoint), 0o755)
+		return os.MkdirAll(d.g.Path(created.Mountpoint), 0o755)
 	})
 }
 
@@ -210,7 +211,7 @@ func (d *fakeDocker) Compose(_ context.Context, output io.Writer, args ...string
 		if err != nil {
 			return err
 		}
-		l, err := readJSON[lock](v.file("lock.yaml"))
+		l, err := statedir.ReadJSON[lock](v.file("lock.yaml"))
 		if err != nil {
 			return err
 		}
@@ -333,7 +334,7 @@ func (d *fakeDocker) Pull(ctx context.Context, name, _ string, auth docker.Auth)
 
 // Build follows the Dockerfile's first line. Every build has a new result.
 func (d *fakeDocker) Build(ctx context.Context, _ io.Writer, _ []string, args ...string) error {
-	switch word, _, _ := strings.Cut(text(d.g.run("build", "Dockerfile")), "\n"); word {
+	switch word, _, _ := strings.Cut(statedir.Text(d.g.Volatile("build", "Dockerfile")), "\n"); word {
 	case "fail":
 		return errors.New("exit status 1")
 	case "fill":

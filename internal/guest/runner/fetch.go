@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 const pullAdvice = "deploy with --pull to use the image that the tag names now"
@@ -32,7 +33,7 @@ func (r *Runner) fetchImage(ctx context.Context, old, v *revision, s *service, c
 		switch _, _, err := r.localImage(ctx, pin); {
 		case !errors.Is(err, docker.ErrNotFound):
 			return err
-		case exists(r.savedImageFile(pin)):
+		case statedir.Exists(r.savedImageFile(pin)):
 			fmt.Fprintln(log, "Loading the saved image of", s.name)
 			if err := r.loadImage(ctx, pin); err != nil {
 				return fmt.Errorf("the saved image of the service %s cannot be loaded: %w; %s", s.name, err, pullAdvice)
@@ -109,10 +110,10 @@ func (r *Runner) pull(ctx context.Context, s *service, pin string, credentials [
 // localImage returns a pinned image, and the name by which Docker knows it. A loaded image has only its ID.
 func (r *Runner) localImage(ctx context.Context, pin string) (name string, _ docker.Image, _ error) {
 	image, err := r.docker.Image(ctx, pin)
-	if !errors.Is(err, docker.ErrNotFound) || !exists(r.savedImageFile(pin)) {
+	if !errors.Is(err, docker.ErrNotFound) || !statedir.Exists(r.savedImageFile(pin)) {
 		return pin, image, err
 	}
-	saved, err := readJSON[savedImage](r.savedImageFile(pin))
+	saved, err := statedir.ReadJSON[savedImage](r.savedImageFile(pin))
 	if err != nil {
 		return "", image, err
 	}

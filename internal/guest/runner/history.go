@@ -11,6 +11,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 )
 
 // flawedFile marks a revision that has started well, but was crashing when it last ran.
@@ -22,34 +24,34 @@ func (r *Runner) markGood(w *world) error {
 	if err != nil || last.id == w.id {
 		return err
 	}
-	if last.id != "" && (!exists(last.file(flawedFile)) || r.revisionOf(previous) == "") {
+	if last.id != "" && (!statedir.Exists(last.file(flawedFile)) || r.revisionOf(previous) == "") {
 		was, err := last.identity()
 		if err != nil {
 			return err
 		}
 		is, err := w.identity()
 		if err == nil && was != is {
-			err = r.link(r.state(previous), last.id)
+			err = r.Link(r.State(previous), last.id)
 		}
 		if err == nil && r.revisionOf(stable) == "" {
-			err = r.link(r.state(stable), last.id)
+			err = r.Link(r.State(stable), last.id)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return r.link(r.state(good), w.id)
+	return r.Link(r.State(good), w.id)
 }
 
 // rate records how the active revision does after its start. A service that crashes slowly passes its deploy, so the last two
 // revisions that have started well can both be useless for a rollback.
-func (r *Runner) rate(ctx context.Context, w *world, a *attempt) error {
-	if w.id == "" || w.id != a.Revision || a.Phase != phaseDone {
+func (r *Runner) rate(ctx context.Context, w *world, a *verdict.Attempt) error {
+	if w.id == "" || w.id != a.Revision || a.Phase != verdict.PhaseDone {
 		return nil
 	}
-	v := decide(w, a)
-	working := v.state == revisionWorking && !w.migrates()
-	if working && w.id == a.Secret.Revision && w.update.isPassedBy(v) {
+	v := verdict.Decide(w.World, a)
+	working := v.State == verdict.Working && !w.RunsMigration()
+	if working && w.id == a.Secret.Revision && w.Update.IsPassedBy(v) {
 		if err := r.passUpdate(ctx, w); err != nil {
 			return err
 		}
@@ -57,27 +59,27 @@ func (r *Runner) rate(ctx context.Context, w *world, a *attempt) error {
 	switch {
 	case w.id == r.revisionOf(stable):
 		return nil
-	case slices.ContainsFunc(w.containers, func(c docker.Container) bool { return w.mayCrashAgain(&c) }):
-		return r.writeJSON(w.file(flawedFile), true)
-	case !working || len(v.stopped) > 0 || w.update.isOpen():
+	case slices.ContainsFunc(w.Containers, func(c docker.Container) bool { return w.MayCrashAgain(&c) }):
+		return r.WriteJSON(w.file(flawedFile), true)
+	case !working || len(v.Stopped) > 0 || w.Update.IsOpen():
 		return nil
 	}
-	if err := r.remove(w.file(flawedFile)); err != nil || v.worksFor < stableAfter {
+	if err := r.Remove(w.file(flawedFile)); err != nil || v.WorksFor < verdict.StableAfter {
 		return err
 	}
 	if err := r.markGood(w); err != nil {
 		return err
 	}
-	return r.link(r.state(stable), w.id)
+	return r.Link(r.State(stable), w.id)
 }
 
 // passUpdate ends a watch or a rollback. That requires no plugin, because the Secret stays as it is.
 func (r *Runner) passUpdate(ctx context.Context, w *world) error {
-	if err := errors.Join(r.remove(r.local(reserveFile)), r.markGood(w)); err != nil {
+	if err := errors.Join(r.Remove(r.Local(reserveFile)), r.markGood(w)); err != nil {
 		return err
 	}
-	w.update = w.update.passed()
-	if err := r.writeJSON(w.file(updateFile), w.update); err != nil {
+	w.Update = w.Update.Passed()
+	if err := r.WriteJSON(w.file(updateFile), w.Update); err != nil {
 		return err
 	}
 	_ = r.cleanUp(ctx) // The service repeats it each day.
@@ -91,7 +93,7 @@ func (f files) rollbackTarget(from string) (target string) {
 		case id == "": // Without a previous revision, the stable one is the same project as the good one.
 			return target
 		case id == from:
-		case !exists(f.state(id, flawedFile)):
+		case !statedir.Exists(f.State(id, flawedFile)):
 			return id
 		default:
 			target = cmp.Or(target, id)
@@ -107,7 +109,7 @@ func (r *Runner) Mark(backup string) (string, error) {
 	if last == "" || last != r.revisionOf(active) {
 		return last, nil
 	}
-	return last, r.write(r.state(last, "backup"), []byte(backup+"\n"))
+	return last, r.Write(r.State(last, "backup"), []byte(backup+"\n"))
 }
 
 // Previous returns the archive for a rollback, and the backup that has its data. The backup is "" if no later
@@ -122,8 +124,8 @@ func (r *Runner) Previous() (backup string, archive []byte, _ error) {
 		return "", nil, errors.New("the guest has no earlier project that has worked")
 	}
 	if target != r.revisionOf(active) {
-		backup = text(r.state(target, "backup"))
+		backup = statedir.Text(r.State(target, "backup"))
 	}
-	archive, err = os.ReadFile(r.state(target, project.KeyArchive))
+	archive, err = os.ReadFile(r.State(target, project.KeyArchive))
 	return backup, archive, err
 }

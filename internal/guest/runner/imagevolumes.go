@@ -14,6 +14,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 )
 
 // adoptedFile has the anonymous volumes that Docker has created under an earlier release, by the names that they would have now.
@@ -24,7 +26,7 @@ const anonymousNameLength = 64
 
 // imageVolumeName returns the volume for a path that a service's image declares.
 func (f files) imageVolumeName(s *service, target string) string {
-	adopted, _ := readJSON[map[string]string](f.state(adoptedFile)) // adoptVolumes reports the error.
+	adopted, _ := statedir.ReadJSON[map[string]string](f.State(adoptedFile)) // adoptVolumes reports the error.
 	name := project.AnonymousVolume(s.name, target)
 	return cmp.Or(adopted[name], name)
 }
@@ -32,10 +34,10 @@ func (f files) imageVolumeName(s *service, target string) string {
 // adoptVolumes records the anonymous volumes of the services that have volumes_from. Releases up to 786b0219 did not name
 // them, so only the containers know where that data is.
 func (f files) adoptVolumes(w *world) error {
-	stored, err := readJSON[map[string]string](f.state(adoptedFile))
+	stored, err := statedir.ReadJSON[map[string]string](f.State(adoptedFile))
 	adopted := map[string]string{}
 	for _, s := range w.services {
-		if containers := containersOf(s, w.containers); len(s.VolumesFrom) > 0 && len(containers) == 1 {
+		if containers := verdict.ContainersOf(s.name, w.Containers); len(s.VolumesFrom) > 0 && len(containers) == 1 {
 			for _, m := range containers[0].Mounts {
 				if _, invalid := hex.DecodeString(m.Name); len(m.Name) == anonymousNameLength && invalid == nil {
 					adopted[project.AnonymousVolume(s.name, m.Destination)] = m.Name
@@ -47,7 +49,7 @@ func (f files) adoptVolumes(w *world) error {
 		return err
 	}
 	maps.Copy(adopted, stored)
-	return f.writeJSON(f.state(adoptedFile), adopted)
+	return f.WriteJSON(f.State(adoptedFile), adopted)
 }
 
 // imageVolumes returns the targets of an image's volumes for which the service needs a named volume.
@@ -62,7 +64,7 @@ func (r *Runner) imageVolumes(ctx context.Context, v *revision, s *service, decl
 			target, _, _ := strings.Cut(tmpfs, ":")
 			mounted = append(mounted, path.Clean(target))
 		}
-	case !exists(v.file("targets-" + s.name)):
+	case !statedir.Exists(v.file("targets-" + s.name)):
 		return nil, nil
 	}
 	for _, target := range slices.Sorted(maps.Keys(declared)) {

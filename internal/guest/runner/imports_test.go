@@ -17,6 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/transfer"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
@@ -36,12 +38,12 @@ func TestImportHappensOnce(t *testing.T) {
 	l.failToDeploy("the volume db already has other data")
 	l.source = ""
 	l.mustDeploy(rollout.Unchanged)
-	require.Equal(t, "written", text(l.volume("wal")))
+	require.Equal(t, "written", statedir.Text(l.volume("wal")))
 
 	require.NoError(t, os.RemoveAll(l.volume("")))
 	l.source = source
 	l.mustDeploy(rollout.Updated)
-	require.Equal(t, "log", text(l.volume("wal")))
+	require.Equal(t, "log", statedir.Text(l.volume("wal")))
 }
 
 func TestImportRefusesAVolumeThatIsFilledMeanwhile(t *testing.T) {
@@ -51,7 +53,7 @@ func TestImportRefusesAVolumeThatIsFilledMeanwhile(t *testing.T) {
 	l.onStop = func(*fakeContainer) { l.put(l.volume("wal"), "written") }
 	l.failToDeploy("it has changed in the guest during the deploy")
 	l.failToDeploy("already has other data")
-	require.Equal(t, "written", text(l.volume("wal")))
+	require.Equal(t, "written", statedir.Text(l.volume("wal")))
 	l.pass(30)
 	l.requireGreen()
 }
@@ -73,15 +75,6 @@ func TestInterruptedArchiveStartsOver(t *testing.T) {
 	require.Equal(t, contentsOf(t, dir), contentsOf(t, l.volume("")))
 }
 
-func TestArchiveWithOneDirectoryIsNamed(t *testing.T) {
-	t.Parallel()
-	l := newLaptop(t, true)
-	archive, err := exec.Command("tar", "-C", l.dir, "-cf", "-", "db").Output()
-	require.NoError(t, err)
-	l.source, l.input = filecopy.StandardInput, bytes.NewReader(archive)
-	require.Contains(t, l.mustDeploy(rollout.Updated), `are in the directory "db"`)
-}
-
 func TestInterruptedCopySendsNoCompleteFileAgain(t *testing.T) {
 	t.Parallel()
 	l := newLaptop(t, false)
@@ -95,7 +88,7 @@ func TestInterruptedCopySendsNoCompleteFileAgain(t *testing.T) {
 	l.failToDeploy("deploy from the directory that has them")
 
 	l.dir = complete
-	overwrite(t, l.spool(siteKey, contentsDir, project.ContentName("a"))) // The power cut has damaged it.
+	overwrite(t, l.store().Spool(siteKey, transfer.ContentsDir, project.ContentName("a"))) // The power cut has damaged it.
 	l.mustDeploy(rollout.Updated)
 	require.InDelta(t, 2*photoSize, l.sent, 2000)
 	l.requireCopy()
@@ -104,7 +97,7 @@ func TestInterruptedCopySendsNoCompleteFileAgain(t *testing.T) {
 func TestSourceMustNotChangeDuringTheCopy(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*laptop){
-		"sent file":    func(l *laptop) { time.Sleep(timestampTick); overwrite(l.t, l.own("a")) },
+		"sent file":    func(l *laptop) { time.Sleep(transfer.TimestampTick); overwrite(l.t, l.own("a")) },
 		"new file":     func(l *laptop) { l.put(l.own("z"), "new") },
 		"shorter file": func(l *laptop) { l.put(l.source+"/wal", "") },
 		"deleted file": func(l *laptop) { require.NoError(l.t, os.RemoveAll(l.source+"/wal")) },
@@ -219,7 +212,7 @@ func TestRestoreFromBeforeTheFirstUploadDoesNotAskForADeploy(t *testing.T) {
 	t.Parallel()
 	l := newLaptop(t, false)
 	l.requireHeld()
-	require.NoError(t, os.MkdirAll(l.path(project.Root), 0o755))
+	require.NoError(t, os.MkdirAll(l.Path(project.Root), 0o755))
 	early := l.backUp()
 	l.mustDeploy(rollout.Updated)
 	l.restore(early)

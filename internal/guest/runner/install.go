@@ -12,7 +12,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
@@ -33,8 +36,9 @@ OOMScoreAdjust=-500
 WantedBy=multi-user.target
 `, project.Program, project.StopTimeout.Seconds())
 
+// daemonConfig keeps the image store of Docker 26, because the one that Docker 29 prefers identifies an image by another digest.
 const daemonConfig = `{"mtu": %[1]s, "default-network-opts": {"bridge": {"com.docker.network.driver.mtu": "%[1]s"}},
- "log-driver": "local", "log-opts": {"max-size": "10m", "max-file": "3"}}
+ "features": {"containerd-snapshotter": false}, "log-driver": "local", "log-opts": {"max-size": "10m", "max-file": "3"}}
 `
 
 // InstallSelf makes this program the guest's runner. A running service notices that, and executes it.
@@ -57,7 +61,7 @@ func InstallSelf() error {
 	if err := os.Link(self, temporary); err != nil { // A link requires no space, and outlasts the upload.
 		return err
 	}
-	return files{beforeWrite: func() error { return nil }}.rename(temporary, project.Runner)
+	return statedir.Dir{BeforeWrite: func() error { return nil }}.Rename(temporary, project.Runner)
 }
 
 func execute(ctx context.Context, log io.Writer, commands ...string) error {
@@ -74,7 +78,7 @@ func execute(ctx context.Context, log io.Writer, commands ...string) error {
 
 // Install prepares a new guest. The directory contains the project's Secret.
 func (r *Runner) Install(ctx context.Context, secrets string, log io.Writer) error {
-	if !exists("/run/systemd/system") || !exists("/usr/bin/apt-get") {
+	if !statedir.Exists("/run/systemd/system") || !statedir.Exists("/usr/bin/apt-get") {
 		return errors.New("this guest cannot run Docker: choose a host that offers Debian 13 in a container or a virtual machine")
 	}
 	mtu, err := defaultMTU()
@@ -83,21 +87,24 @@ func (r *Runner) Install(ctx context.Context, secrets string, log io.Writer) err
 	}
 	// Many projects mount /etc/timezone, which Debian no longer has.
 	for name, content := range map[string]string{"/etc/docker/daemon.json": fmt.Sprintf(daemonConfig, mtu), "/etc/timezone": "Etc/UTC\n"} {
-		if !exists(name) {
+		if !statedir.Exists(name) {
 			if err := writePublic(name, content); err != nil {
 				return err
 			}
 		}
 	}
-	if err := os.MkdirAll(r.state("mounts"), 0o700); err != nil {
+	if err := os.MkdirAll(r.State("mounts"), 0o700); err != nil {
 		return err
 	}
 	if err := r.writeUnit(); err != nil {
 		return err
 	}
-	if err := execute(ctx, log, "dpkg --configure --pending", "apt-get update",
-		"apt-get install --yes --no-install-recommends docker.io docker-cli docker-compose",
-		"systemctl enable docker "+project.Unit, "systemctl restart docker "+project.Unit); err != nil {
+	for _, command := range []string{"dpkg --configure --pending", "apt-get update", "apt-get install --yes --no-install-recommends docker.io docker-cli docker-compose"} {
+		if err := docker.RunApt(ctx, log, func() error { return execute(ctx, log, command) }); err != nil {
+			return err
+		}
+	}
+	if err := execute(ctx, log, "systemctl enable docker "+project.Unit, "systemctl restart docker "+project.Unit); err != nil {
 		return err
 	}
 	return r.pullAhead(ctx, secrets, log)
@@ -111,9 +118,9 @@ func writePublic(name, content string) error {
 }
 
 func defaultMTU() (string, error) {
-	for line := range strings.Lines(text("/proc/net/route")) {
+	for line := range strings.Lines(statedir.Text("/proc/net/route")) {
 		if route := strings.Fields(line); len(route) > 1 && route[1] == "00000000" {
-			return text("/sys/class/net/" + route[0] + "/mtu"), nil
+			return statedir.Text("/sys/class/net/" + route[0] + "/mtu"), nil
 		}
 	}
 	return "", errors.New("the guest has no default route, so it cannot pull images")
@@ -123,7 +130,7 @@ func (r *Runner) writeUnit() error {
 	if err := writePublic("/etc/systemd/system/"+project.Unit, unit); err != nil {
 		return err
 	}
-	return r.link(project.Program, project.Runner)
+	return r.Link(project.Program, project.Runner)
 }
 
 // pullAhead shortens the downtime of a move. It pulls the tags, because the pins arrive only with the data.
@@ -148,7 +155,7 @@ func (r *Runner) pullAhead(ctx context.Context, secrets string, log io.Writer) e
 		if project.IsBuilt(s.image) {
 			continue
 		}
-		_, _ = r.pull(ctx, s, "", []byte(text(filepath.Join(secrets, project.KeyRegistry))), log) // Staging reports the error.
+		_, _ = r.pull(ctx, s, "", []byte(statedir.Text(filepath.Join(secrets, project.KeyRegistry))), log) // Staging reports the error.
 	}
 	return nil
 }
@@ -177,11 +184,11 @@ func (r *Runner) replaceScript(ctx context.Context) error {
 // adopt records that the script has started the active revision, so that the runner starts nothing again.
 func (r *Runner) adopt(ctx context.Context) error {
 	secret, err := r.readSecret()
-	if err != nil || exists(r.run("status.json")) || text(r.run("up")) == "" {
+	if err != nil || statedir.Exists(r.Volatile("status.json")) || statedir.Text(r.Volatile("up")) == "" {
 		return nil //nolint:nilerr // without a Secret, nothing has been started
 	}
-	a := &attempt{Serial: 1, Phase: phaseDone, Outcome: project.Succeeded, Secret: secret.ID(), CreatedAt: r.now()}
-	a.Revision, a.Secret.Revision = text(r.run("up")), text(r.run("up"))
+	a := &verdict.Attempt{Serial: 1, Phase: verdict.PhaseDone, Outcome: project.Succeeded, Secret: secret.ID(), CreatedAt: r.now()}
+	a.Revision, a.Secret.Revision = statedir.Text(r.Volatile("up")), statedir.Text(r.Volatile("up"))
 	if a.Session, err = r.docker.Session(ctx); err != nil {
 		return err
 	}

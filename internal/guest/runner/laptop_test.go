@@ -21,6 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
@@ -39,10 +40,15 @@ type laptop struct {
 	// source is that of --import, or empty.
 	source string
 	input  io.Reader
-	// agrees is the answer to a deletion. onReport runs at each progress message.
-	agrees   bool
-	onReport func(step string)
-	said     strings.Builder
+	// subdirectory is that of --import-dir. replaces has the values of --replace-data, which are "db" and "./site".
+	subdirectory string
+	replaces     []string
+	// atTerminal is true if the user can be asked, and agrees is the answer. onReport runs at each progress message.
+	atTerminal, agrees bool
+	// backupsShown has the backups that the last deploy has named.
+	backupsShown []string
+	onReport     func(step string)
+	said         strings.Builder
 }
 
 // newLaptop returns a project whose guest has only its Secret.
@@ -76,7 +82,7 @@ func photo() string {
 
 func (l *laptop) own(name string) string { return filepath.Join(l.dir, "site", name) }
 
-func (l *laptop) volume(name string) string { return l.path("/volumes/compose_db", name) }
+func (l *laptop) volume(name string) string { return l.Path("/volumes/compose_db", name) }
 
 func (l *laptop) Warn(message string) { fmt.Fprintln(&l.said, "Warning:", message) }
 
@@ -85,31 +91,61 @@ func (l *laptop) Report(step string, _, _ int64) {
 	l.onReport(step)
 }
 
-func (l *laptop) ConfirmDeletion(context.Context, string) (bool, error) { return l.agrees, nil }
+func (l *laptop) CanAsk() bool { return l.atTerminal || l.agrees }
+
+func (l *laptop) Agrees(_ context.Context, question string) (bool, error) {
+	fmt.Fprintln(&l.said, question)
+	return l.agrees, nil
+}
+
+// sources returns what the flags and the checkout amount to. Without a large mount, ./site is a source only if it is replaced.
+func (l *laptop) sources(targets []project.Target) (sources []*filecopy.Source) {
+	for _, t := range targets {
+		s := &filecopy.Source{Target: t, Path: l.own(""), Replace: slices.Contains(l.replaces, t.Name())}
+		if t.IsImport() {
+			s.Path, s.Input, s.Dir, s.Names = l.source, l.input, l.subdirectory, []string{"db"}
+		}
+		if s.Path != "" {
+			sources = append(sources, s)
+		}
+	}
+	if len(l.file.files) > 0 && slices.Contains(l.replaces, "./site") {
+		sources = append(sources, &filecopy.Source{Target: project.Target{Path: "project/site"}, Path: l.own(""), Replace: true})
+	}
+	return sources
+}
 
 // tryDeploy does what `kubectl infra deploy` does.
 func (l *laptop) tryDeploy() (rollout.State, error) {
+	ctx := l.t.Context()
 	l.said.Reset()
 	l.sent, l.session = 0, &session{Runner: l.Runner}
 	next := l.file
 	next.transfers.Targets = slices.Clone(next.transfers.Targets)
-	l.copy = filecopy.Copy{Project: "test", User: l, Sources: []*filecopy.Source{{Target: next.transfers.Targets[0], Path: l.own("")}}}
-	if l.source != "" {
-		l.copy.Sources = append(l.copy.Sources, &filecopy.Source{Target: next.transfers.Targets[1], Path: l.source, Input: l.input})
-	}
+	l.copy = filecopy.Copy{User: l, Sources: l.sources(next.transfers.Targets)}
 	defer func() {
+		l.session.end()
 		l.copy.Close()
 		l.copy = filecopy.Copy{}
 	}()
-	if err := l.copy.Plan(l.t.Context(), l.askWithData); err != nil {
+	if err := l.copy.Plan(ctx, l.askWithData); err != nil {
 		return rollout.Observing, err
 	}
-	for i, s := range l.copy.Sources {
-		next.transfers.Targets[i] = s.Target
+	for _, s := range l.copy.Sources {
+		if i := slices.IndexFunc(next.transfers.Targets, func(t project.Target) bool { return t.Key() == s.Target.Key() }); i >= 0 {
+			next.transfers.Targets[i] = s.Target
+		}
 	}
 	state, err := l.roll(next.secret(), rollout.Options{Kind: project.Deploy})
 	if l.rollout.Deployed.ID() == next.secret().ID() {
 		l.file = next
+	}
+	if err == nil {
+		err = l.copy.Verify(ctx, l.askWithData)
+	}
+	l.backupsShown = l.copy.Backups()
+	if err == nil {
+		_, err = l.askWithData(ctx, project.Request{Operation: project.Acknowledge}, nil)
 	}
 	return state, err
 }
@@ -144,7 +180,7 @@ func contentsOf(t *testing.T, dir string) string {
 		}
 		content, _ := os.Readlink(name)
 		if info.Mode().IsRegular() {
-			content = project.Digest([]byte(text(name)))[:8]
+			content = project.Digest([]byte(statedir.Text(name)))[:8]
 		}
 		stat := info.Sys().(*syscall.Stat_t)
 		fmt.Fprintln(&all, strings.TrimPrefix(name, dir), info.Mode(), stat.Uid, stat.Gid, stat.Nlink, info.ModTime().UnixNano(), content)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/transfer"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
@@ -37,7 +40,7 @@ func TestLargeMountArrivesBeforeItsService(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, time.Unix(1e9, 5), info.ModTime())
 	require.Empty(t, l.mustDeploy(rollout.Unchanged))
-	require.NoDirExists(t, l.spool(siteKey))
+	require.NoDirExists(t, l.store().Spool(siteKey))
 }
 
 func TestLargeMountCanBeOneFile(t *testing.T) {
@@ -81,7 +84,7 @@ func overwrite(t *testing.T, name string) {
 
 func TestEveryWriteMakesALargeMountData(t *testing.T) {
 	t.Parallel()
-	restore := func(l *laptop) { l.copyTree(l.path("/srv"), "all") }
+	restore := func(l *laptop) { l.copyTree(l.Path("/srv"), "all") }
 	for name, write := range map[string]func(*laptop){
 		"in place":         func(l *laptop) { overwrite(l.t, l.site("a")) },
 		"before a restore": func(l *laptop) { overwrite(l.t, l.site("a")); restore(l) },
@@ -91,7 +94,7 @@ func TestEveryWriteMakesALargeMountData(t *testing.T) {
 		"all files": func(l *laptop) {
 			require.NoError(l.t, errors.Join(os.RemoveAll(l.site("")), os.Mkdir(l.site(""), 0o700)))
 		},
-		"lost index": func(l *laptop) { require.NoError(l.t, os.Truncate(l.transferIndexFile(siteKey), 100)) },
+		"lost index": func(l *laptop) { require.NoError(l.t, os.Truncate(l.store().IndexFile(siteKey), 100)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := movedIn(t)
@@ -109,7 +112,7 @@ func TestRestoreAndChmodAreNoWrites(t *testing.T) {
 	t.Parallel()
 	l := movedIn(t)
 	l.move()
-	l.copyTree(l.path("/srv"), "all")
+	l.copyTree(l.Path("/srv"), "all")
 	require.Equal(t, project.Succeeded, l.settle().Outcome)
 	require.NoError(t, os.Chmod(l.site("a"), 0o666))
 	l.put(l.own("a"), "edited")
@@ -125,7 +128,7 @@ func TestWriteDuringAnUpdateIsKept(t *testing.T) {
 	l.put(l.own("a"), "edited")
 	l.onStop = func(*fakeContainer) { l.put(l.site("a"), "saved") }
 	require.Contains(t, l.mustDeploy(rollout.Updated), "kept as data")
-	require.Equal(t, "saved", text(l.site("a")))
+	require.Equal(t, "saved", statedir.Text(l.site("a")))
 }
 
 func TestOnlyAConfirmationDeletesFilesOfALargeMount(t *testing.T) {
@@ -172,7 +175,7 @@ func TestSmallMountWithDataIsNotReplacedByALargeCopy(t *testing.T) {
 	l.deploy(spec{file: gallery, files: map[string]string{"a": "small"}}, project.Succeeded)
 	l.put(l.site("a"), "saved")
 	require.Contains(t, l.mustDeploy(rollout.Updated), "Warning: ./site already has other files")
-	require.Equal(t, "saved", text(l.site("a")))
+	require.Equal(t, "saved", statedir.Text(l.site("a")))
 }
 
 func TestNestedMountIsLeftAlone(t *testing.T) {
@@ -188,7 +191,7 @@ func TestNestedMountIsLeftAlone(t *testing.T) {
 	l.mustDeploy(rollout.Updated)
 	l.put(l.own("2020"), "file")
 	l.failToDeploy("another mount is below it")
-	require.Equal(t, "saved", text(l.site("2020/db/rows")))
+	require.Equal(t, "saved", statedir.Text(l.site("2020/db/rows")))
 }
 
 func TestRemovedLargeMountIsSentAgain(t *testing.T) {
@@ -214,4 +217,82 @@ func TestSkippedMountKeepsItsKind(t *testing.T) {
 	created, err := filetree.Stat(g.site(""))
 	require.NoError(t, err)
 	require.Equal(t, []any{top.Mode, top.UID}, []any{created.Mode, created.UID})
+}
+
+// docker compose up creates a directory for a mounted file that a checkout lacks.
+func TestEmptyDirectoryReplacesALargeFileOnlyAfterAConfirmation(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, false)
+	require.NoError(t, os.RemoveAll(l.own("")))
+	l.put(l.own(""), photo())
+	l.mustDeploy(rollout.Updated)
+	require.NoError(t, errors.Join(os.Remove(l.own("")), os.Mkdir(l.own(""), 0o755)))
+	require.Contains(t, l.mustDeploy(rollout.Unchanged), "your copy lacks 1 of the files")
+	require.FileExists(t, l.site(""))
+	l.put(l.own("a"), "new")
+	l.failToDeploy("its contents cannot be kept")
+	l.agrees = true
+	l.mustDeploy(rollout.Updated)
+	l.requireCopy()
+}
+
+func TestMountThatWasKeptAsDataMayBecomeEmpty(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, false)
+	l.deploy(spec{file: gallery, files: map[string]string{".gitkeep": ""}}, project.Succeeded)
+	l.put(l.site("job"), "waiting")
+	require.Contains(t, l.mustDeploy(rollout.Updated), "kept as data")
+	require.NoError(t, os.Remove(l.site("job")))
+	l.reboot()
+	l.pass(20)
+	l.requireGreen()
+	require.Contains(t, l.mustDeploy(rollout.Unchanged), "kept as data")
+	require.NoFileExists(t, l.site("a"))
+}
+
+func TestWarningNamesTheChangedFileAndTheRemedy(t *testing.T) {
+	t.Parallel()
+	l := movedIn(t)
+	l.put(l.site("2020/c"), "edited")
+	require.Regexp(t, `for example in "2020/c".*--replace-data './site'`, l.mustDeploy(rollout.Unchanged))
+}
+
+func TestFirstUploadContinuesWithASmallerCopyOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	for _, instruct := range []func(*laptop){func(l *laptop) { l.agrees = true }, func(l *laptop) { l.replaces = []string{"./site"} }} {
+		l := newLaptop(t, false)
+		l.file.transfers.Targets[0].MinSize, l.cutAfter = 3*photoSize, photoSize
+		l.failToDeploy("EOF")
+		l.cutAfter = 0
+		require.NoError(t, errors.Join(os.Remove(l.own("a")), os.Remove(l.own("b"))))
+		l.failToDeploy("start with your present copy with --replace-data './site'")
+		instruct(l)
+		l.mustDeploy(rollout.Updated)
+		l.requireCopy()
+	}
+}
+
+func TestSparseFileStaysSparse(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, false)
+	require.NoError(t, os.Truncate(l.own("a"), 16<<20))
+	l.space = func() (free, total int64) { return 512<<20 + 8<<20, 10 << 30 }
+	l.mustDeploy(rollout.Updated)
+	l.requireCopy()
+	info, err := os.Stat(l.site("a"))
+	require.NoError(t, err)
+	require.Less(t, info.Sys().(*syscall.Stat_t).Blocks*512, int64(1<<20))
+}
+
+func TestUploadThatCannotFitTheHostIsRefusedAtOnce(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, false)
+	l.cutAfter = 2 * photoSize
+	l.failToDeploy("EOF")
+	s, target := &session{Runner: l.Runner}, l.file.transfers.Targets[0]
+	_, err := s.handleTransfer(t.Context(), &project.Request{Operation: project.Begin, Target: target})
+	require.NoError(t, err)
+	_, err = s.handleTransfer(t.Context(), &project.Request{Operation: project.Send, Target: target, Room: 13 << 30, HostFree: new(int64(16 << 30))})
+	require.ErrorIs(t, err, errHostFull)
+	require.NoDirExists(t, l.store().Spool(siteKey, transfer.ContentsDir))
 }

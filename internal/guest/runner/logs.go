@@ -14,6 +14,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
@@ -21,7 +23,7 @@ var colors = regexp.MustCompile("\x1b\\[[0-9;]*[A-Za-z]")
 
 // showLogs adds the last lines of the services that do not work to the log, and those of their health checks.
 // It omits the lines that the attempt has already shown.
-func (r *Runner) showLogs(ctx context.Context, w *world, a *attempt, problems []finding, log io.Writer) {
+func (r *Runner) showLogs(ctx context.Context, w *world, a *verdict.Attempt, problems []verdict.Finding, log io.Writer) {
 	const maxBytes = 16 << 10
 	if a.LogsShownAt == nil {
 		a.LogsShownAt = map[string]time.Time{}
@@ -37,7 +39,7 @@ func (r *Runner) showLogs(ctx context.Context, w *world, a *attempt, problems []
 		a.LogsShownAt[problem.Service] = r.now()
 		var output bytes.Buffer
 		_ = r.docker.Compose(ctx, &output, append(args, "--", problem.Service)...) // The output says why.
-		for _, c := range containersOf(w.service(problem.Service), w.containers) {
+		for _, c := range verdict.ContainersOf(problem.Service, w.Containers) {
 			if health := c.State.Health; health.Status == docker.Unhealthy && len(health.Log) > 0 {
 				fmt.Fprintf(&output, "The health check of %s has printed: %s\n", problem.Service, strings.TrimSpace(health.Log[len(health.Log)-1].Output))
 			}
@@ -48,7 +50,7 @@ func (r *Runner) showLogs(ctx context.Context, w *world, a *attempt, problems []
 }
 
 // showWait says once for which problems a start waits, and adds the last lines of a service that restarts or is unhealthy.
-func (r *Runner) showWait(ctx context.Context, w *world, a *attempt, problems []finding, log io.Writer) {
+func (r *Runner) showWait(ctx context.Context, w *world, a *verdict.Attempt, problems []verdict.Finding, log io.Writer) {
 	show := func(line string) {
 		if !slices.Contains(a.Shown, line) {
 			a.Shown = append(a.Shown, line)
@@ -57,27 +59,27 @@ func (r *Runner) showWait(ctx context.Context, w *world, a *attempt, problems []
 	}
 	explained := []projectreport.Cause{projectreport.Restarting, projectreport.Restarted, projectreport.Crashed, projectreport.Unhealthy}
 	for _, problem := range problems {
-		if problem.Cause == projectreport.PortSilent && w.now.Sub(a.ProgressAt) < watchTime {
+		if problem.Cause == projectreport.PortSilent && w.Now.Sub(a.ProgressAt) < verdict.WatchTime {
 			continue // No service listens at once.
 		}
 		show("Waiting: " + problem.String())
 		if slices.Contains(explained, problem.Cause) && a.LogsShownAt[problem.Service].IsZero() {
-			r.showLogs(ctx, w, a, []finding{problem}, log)
+			r.showLogs(ctx, w, a, []verdict.Finding{problem}, log)
 		}
-		slow := problem.Cause == projectreport.Unhealthy || problem.Cause == projectreport.PortSilent || !w.timeline.lastMigration("").IsZero()
-		if _, passed := w.timeline.lastPass(); slow && !passed && w.update.startTimeout() > patience {
-			show(fmt.Sprintf("A service that keeps running may be migrating its data, so it has %s to start", w.update.startTimeout()))
+		slow := problem.Cause == projectreport.Unhealthy || problem.Cause == projectreport.PortSilent || !w.Timeline.LastMigration("").IsZero()
+		if _, passed := w.Timeline.LastPass(); slow && !passed && w.Update.StartLimit() > verdict.Patience {
+			show(fmt.Sprintf("A service that keeps running may be migrating its data, so it has %s to start", w.Update.StartLimit()))
 		}
 	}
 }
 
 // showOnce warns of the first problem of each service, and adds its last lines.
-func (r *Runner) showOnce(ctx context.Context, w *world, a *attempt, problems []finding, shown map[string]bool, log io.Writer) {
+func (r *Runner) showOnce(ctx context.Context, w *world, a *verdict.Attempt, problems []verdict.Finding, shown map[string]bool, log io.Writer) {
 	for _, f := range problems {
 		if !shown[f.Service] {
 			shown[f.Service] = true
 			fmt.Fprintln(log, "Warning:", f)
-			r.showLogs(ctx, w, a, []finding{f}, log)
+			r.showLogs(ctx, w, a, []verdict.Finding{f}, log)
 		}
 	}
 }
@@ -85,7 +87,7 @@ func (r *Runner) showOnce(ctx context.Context, w *world, a *attempt, problems []
 // keepLogs copies the end of a revision's logs to the journal, because Docker deletes a log with its container.
 func (r *Runner) keepLogs(ctx context.Context, v *revision) {
 	const timeout = 5 * time.Second
-	manifest, err := readJSON[struct{ Values []string }](v.file("manifest.json"))
+	manifest, err := statedir.ReadJSON[struct{ Values []string }](v.file("manifest.json"))
 	if err != nil {
 		return // The variables could not be masked.
 	}

@@ -28,6 +28,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
 	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
@@ -92,7 +94,7 @@ func memoryDir(t *testing.T) string {
 
 // replaceGuest starts a new guest with the data and the Secret of the last one.
 func (g *guestModel) replaceGuest() {
-	next := &Runner{files: files{root: memoryDir(g.t), beforeWrite: g.step}, resolve: g.resolve, sleep: sleep.For, probe: g.visit, journal: io.Discard}
+	next := &Runner{files: files{statedir.Dir{Root: memoryDir(g.t), BeforeWrite: g.step}}, resolve: g.resolve, sleep: sleep.For, probe: g.visit, journal: io.Discard}
 	next.fenced, next.now = func() bool { return false }, func() time.Time { return g.now }
 	next.space = func() (free, total int64) { return 5<<30 - g.filled.Load(), 10 << 30 }
 	next.identify = func(ctx context.Context, name, _ string, auth docker.Auth) (string, error) {
@@ -104,9 +106,9 @@ func (g *guestModel) replaceGuest() {
 	if g.Runner != nil {
 		d.volumes, d.serial = g.d.volumes, g.d.serial
 		for _, dir := range []string{"/srv", "/run/secrets", "/volumes"} {
-			require.NoError(g.t, os.MkdirAll(g.path(dir), 0o700))
-			require.NoError(g.t, os.MkdirAll(filepath.Dir(next.path(dir)), 0o700))
-			require.NoError(g.t, os.Rename(g.path(dir), next.path(dir)))
+			require.NoError(g.t, os.MkdirAll(g.Path(dir), 0o700))
+			require.NoError(g.t, os.MkdirAll(filepath.Dir(next.Path(dir)), 0o700))
+			require.NoError(g.t, os.Rename(g.Path(dir), next.Path(dir)))
 		}
 	}
 	g.Runner, g.d, next.docker, g.stops = next, d, d, nil
@@ -162,13 +164,13 @@ func (g *guestModel) noteStart(c *fakeContainer) {
 			g.t.Errorf("the migration %s has run twice without a deploy", c.Service())
 		}
 	}
-	stopped, _ := readJSON[[]string](g.local(stoppedFile))
+	stopped, _ := statedir.ReadJSON[[]string](g.Local(stoppedFile))
 	for name, d := range c.service.DependsOn {
 		other := g.container(name)
-		if d.Condition == whenHealthy && d.Required && !slices.Contains(stopped, name) && (other.Idle() || other.State.Health.Status != docker.Healthy) {
+		if d.Condition == verdict.WhenHealthy && d.Required && !slices.Contains(stopped, name) && (other.Idle() || other.State.Health.Status != docker.Healthy) {
 			g.t.Errorf("%s has started before %s was healthy", c.Service(), name)
 		}
-		if d.Condition == whenCompleted && (!other.Idle() || other.State.ExitCode != 0) {
+		if d.Condition == verdict.WhenCompleted && (!other.Idle() || other.State.ExitCode != 0) {
 			g.t.Errorf("%s has started before %s had succeeded", c.Service(), name)
 		}
 	}
@@ -228,18 +230,18 @@ func (g *guestModel) pass(seconds int) {
 }
 
 // settle reconciles until an attempt has ended.
-func (g *guestModel) settle() *attempt {
+func (g *guestModel) settle() *verdict.Attempt {
 	g.t.Helper()
 	for range 1200 {
 		g.tick()
 		secret, _ := g.readSecret()
 		a, err := g.status()
 		require.NoError(g.t, err)
-		if a.Phase == phaseDone && a.Secret == secret.ID() && a.Session == fmt.Sprint(g.d.session) && !slices.ContainsFunc(g.requests(), func(q request) bool { return q.Secret == a.Secret }) {
+		if a.Phase == verdict.PhaseDone && a.Secret == secret.ID() && a.Session == fmt.Sprint(g.d.session) && !slices.ContainsFunc(g.requests(), func(q verdict.Request) bool { return q.Secret == a.Secret }) {
 			return a
 		}
 	}
-	require.FailNow(g.t, "the attempt does not end", text(g.run("log")))
+	require.FailNow(g.t, "the attempt does not end", statedir.Text(g.Volatile("log")))
 	return nil
 }
 
@@ -284,7 +286,7 @@ func (g *guestModel) deploy(p spec, want project.Outcome) *project.Plan {
 
 // check runs the check as if the service's process were alive.
 func (g *guestModel) check() ([]string, error) {
-	unlock, err := g.tryLock(serviceLock, filelock.Exclusive)
+	unlock, err := g.TryLock(serviceLock, filelock.Exclusive)
 	require.NoError(g.t, err)
 	defer unlock()
 	_, warnings, err := g.Check(g.t.Context(), "")
@@ -292,13 +294,13 @@ func (g *guestModel) check() ([]string, error) {
 }
 
 // visit sends a request to the service web. If its command is a status, optionally followed by a host, it answers with that.
-func (g *guestModel) visit(_ context.Context, route project.Route) routeAnswer {
+func (g *guestModel) visit(_ context.Context, route project.Route) verdict.RouteAnswer {
 	i := slices.IndexFunc(g.d.containers, func(c *fakeContainer) bool { return c.Service() == "web" && !c.Idle() && !g.isMigrating(c) })
 	if i < 0 {
-		return routeAnswer{Route: route, Answer: closes}
+		return verdict.RouteAnswer{Route: route, Answer: verdict.Closes}
 	}
 	status, _ := strconv.Atoi(strings.TrimSuffix(g.d.containers[i].command(), " "+route.Host))
-	return answerWith(route, cmp.Or(status, http.StatusOK))
+	return verdict.AnswerWith(route, cmp.Or(status, http.StatusOK))
 }
 
 // restartDocker stops the daemon for a while. It then starts what its policies say, in no order.
@@ -324,7 +326,7 @@ func (g *guestModel) stopUnit() {
 }
 
 func (g *guestModel) losePower() {
-	g.restartDocker(func() { require.NoError(g.t, os.RemoveAll(g.run())) })
+	g.restartDocker(func() { require.NoError(g.t, os.RemoveAll(g.Volatile())) })
 	g.stops = nil
 }
 
@@ -343,15 +345,15 @@ func (g *guestModel) move() {
 // backUp returns a directory with a copy of the data.
 func (g *guestModel) backUp() string {
 	backup := memoryDir(g.t)
-	require.NoError(g.t, os.CopyFS(filepath.Join(backup, "srv"), os.DirFS(g.path("/srv"))))
+	require.NoError(g.t, os.CopyFS(filepath.Join(backup, "srv"), os.DirFS(g.Path("/srv"))))
 	return backup
 }
 
 // restoreAlone starts a new guest with a backup, as if no newer one could be read.
 func (g *guestModel) restoreAlone(backup string) {
 	g.move()
-	require.NoError(g.t, os.RemoveAll(g.path("/srv")))
-	require.NoError(g.t, os.CopyFS(g.root, os.DirFS(backup)))
+	require.NoError(g.t, os.RemoveAll(g.Path("/srv")))
+	require.NoError(g.t, os.CopyFS(g.Root, os.DirFS(backup)))
 	clear(g.runs)
 }
 
@@ -360,7 +362,7 @@ func (g *guestModel) restore(backup string) {
 	secret, err := g.readSecret()
 	require.NoError(g.t, err)
 	g.stopUnit()
-	record, err := project.ReadImageRecord(func(path string) ([]byte, error) { return os.ReadFile(g.path(path)) }, secret.ID().Revision)
+	record, err := project.ReadImageRecord(func(path string) ([]byte, error) { return os.ReadFile(g.Path(path)) }, secret.ID().Revision)
 	require.NoError(g.t, err)
 	g.restoreAlone(backup)
 	require.NoError(g.t, g.Inherit(record))
@@ -375,10 +377,10 @@ func (g *guestModel) stopByHand(service string) {
 
 // spec is a project. Its file is YAML as the plugin resolves it, and its files are uploads below "project".
 type spec struct {
-	file, pull string
-	files      map[string]string
-	owner      int
-	transfers  project.Transfers
+	file, pull, directories string
+	files                   map[string]string
+	owner                   int
+	transfers               project.Transfers
 }
 
 var siteKey = (&project.Target{Path: "project/site"}).Key()
@@ -404,6 +406,9 @@ func (p spec) secret() project.Secret {
 	}
 	file, _ := json.Marshal(model)
 	all := map[string]string{"compose.json": string(file), "name": "test", "pull": p.pull, "manifest.json": `{"values": ["` + modelPassword + `"]}`}
+	if p.directories != "" {
+		all["directories"] = p.directories
+	}
 	if len(p.transfers.Targets)+len(p.transfers.Placeholders) > 0 {
 		transfers, _ := json.Marshal(p.transfers)
 		all[project.TransfersFile], all["mounts"] = string(transfers), fmt.Sprintln(siteKey, noUpload, "project/site")
@@ -451,4 +456,4 @@ func application(image, migrate, page string) spec {
 
 func services(text string) spec { return spec{file: "services: {" + text + "}"} }
 
-func (g *guestModel) site(name string) string { return g.path(project.Root, "project/site", name) }
+func (g *guestModel) site(name string) string { return g.Path(project.Root, "project/site", name) }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 // This file decides which image each tag of a revision stands for. Only a deploy with a new token in the archive's file
@@ -32,11 +33,11 @@ const (
 // Inherit gives a new guest the pins and the rejections that are newer than its restored data.
 func (r *Runner) Inherit(record project.ImageRecord) error {
 	if len(record.Pulls) > 0 {
-		if err := r.write(r.state(project.PullsFile), record.Pulls); err != nil {
+		if err := r.Write(r.State(project.PullsFile), record.Pulls); err != nil {
 			return err
 		}
 	}
-	return r.writeJSON(r.local(inheritedFile), record)
+	return r.WriteJSON(r.Local(inheritedFile), record)
 }
 
 func parsePins(content string) map[string]string {
@@ -52,7 +53,7 @@ func parsePins(content string) map[string]string {
 // inheritedPins returns the pins of the deployed revision that apply to the services of a revision. It omits a pin
 // in another repository, because a user may restore an older backup to be rid of an intruder.
 func (f files) inheritedPins(v *revision) map[string]string {
-	record, _ := readJSON[project.ImageRecord](f.local(inheritedFile)) // Without it, the pins of the data apply.
+	record, _ := statedir.ReadJSON[project.ImageRecord](f.Local(inheritedFile)) // Without it, the pins of the data apply.
 	recorded, pins := parsePins(string(record.Pins)), map[string]string{}
 	for _, s := range v.services {
 		if pin := recorded[s.image]; strings.HasPrefix(pin, s.repository+"@") && !strings.Contains(s.image, "@") {
@@ -64,7 +65,7 @@ func (f files) inheritedPins(v *revision) map[string]string {
 
 // hasLostInheritedImage reports whether a registry has dropped an image of the deployed revision, which only a newer backup has saved.
 func (r *Runner) hasLostInheritedImage(ctx context.Context, secret project.Secret) bool {
-	record, _ := readJSON[project.ImageRecord](r.local(inheritedFile)) // Most guests have none.
+	record, _ := statedir.ReadJSON[project.ImageRecord](r.Local(inheritedFile)) // Most guests have none.
 	if record.Revision != secret.ID().Revision {
 		return false
 	}
@@ -83,8 +84,8 @@ func (r *Runner) hasLostInheritedImage(ctx context.Context, secret project.Secre
 
 // firstToken returns the token of the guest's first Secret, and stores it if the guest has not done so yet.
 func (f files) firstToken() string {
-	if exists(f.local(firstTokenFile)) {
-		return text(f.local(firstTokenFile))
+	if statedir.Exists(f.Local(firstTokenFile)) {
+		return statedir.Text(f.Local(firstTokenFile))
 	}
 	secret, err := f.readSecret()
 	if err != nil {
@@ -97,29 +98,29 @@ func (f files) firstToken() string {
 		}
 		return err
 	})
-	_ = f.write(f.local(firstTokenFile), token) // The next call tries again.
+	_ = f.Write(f.Local(firstTokenFile), token) // The next call tries again.
 	return string(token)
 }
 
 func (f files) usedTokens() []string {
-	tokens, _ := readJSON[[]string](f.state(usedTokensFile)) // The next update replaces a damaged file.
+	tokens, _ := statedir.ReadJSON[[]string](f.State(usedTokensFile)) // The next update replaces a damaged file.
 	return tokens
 }
 
 // retireToken records the token of the revision that is being replaced.
 func (f files) retireToken() {
-	token, tokens := text(f.state(active, tokenFile)), f.usedTokens()
+	token, tokens := statedir.Text(f.State(active, tokenFile)), f.usedTokens()
 	if token == "" || slices.Contains(tokens, token) {
 		return
 	}
 	tokens = append(tokens, token)
-	_ = f.writeJSON(f.state(usedTokensFile), tokens[max(len(tokens)-maxUsedTokens, 0):]) // A full disk must not prevent a rollback.
+	_ = f.WriteJSON(f.State(usedTokensFile), tokens[max(len(tokens)-maxUsedTokens, 0):]) // A full disk must not prevent a rollback.
 }
 
 // inheritPins gives each image the pin that it had before, unless the user has asked for new ones.
 func (r *Runner) inheritPins(v *revision, log io.Writer) error {
-	token := text(v.file(tokenFile))
-	unknownToken := token != "" && token != text(r.state(active, tokenFile)) && !slices.Contains(r.usedTokens(), token)
+	token := statedir.Text(v.file(tokenFile))
+	unknownToken := token != "" && token != statedir.Text(r.State(active, tokenFile)) && !slices.Contains(r.usedTokens(), token)
 	if unknownToken && token != r.firstToken() {
 		return nil
 	}

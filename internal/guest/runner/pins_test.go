@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 func (p *pluginModel) images() []string { return []string{p.image("web"), p.image("db")} }
@@ -55,7 +56,7 @@ func TestRestoreWithoutTheRecordUsesThePinsOfItsBackup(t *testing.T) {
 	require.Equal(t, project.Succeeded, p.settle().Outcome)
 	require.Equal(t, images, p.images())
 	require.Equal(t, p.pin("app:2"), p.image("added"))
-	require.Contains(t, text(p.run("log")), "images of its backup")
+	require.Contains(t, statedir.Text(p.Volatile("log")), "images of its backup")
 
 	p.file.pull = "applied with kubectl"
 	p.deliver(p.file.secret())
@@ -146,9 +147,9 @@ func TestExpiredLoginDoesNotStopThePullOfAPublicImage(t *testing.T) {
 	secret.Credentials = []byte(`{"auths": {"docker.io": {"username": "ci", "password": "expired"}}}`)
 	g.deliver(secret)
 	require.Equal(t, project.Succeeded, g.settle().Outcome)
-	require.Equal(t, 1, strings.Count(text(g.run("log")), "--registry-auth"))
+	require.Equal(t, 1, strings.Count(statedir.Text(g.Volatile("log")), "--registry-auth"))
 	require.NoError(t, g.ProtectImages(t.Context()))
-	require.NoDirExists(t, g.state(imagesDir), "the images count as vanished")
+	require.NoDirExists(t, g.State(imagesDir), "the images count as vanished")
 
 	require.JSONEq(t, "{}", string(g.withoutRefusedLogins(t.Context(), secret.Credentials, []string{"app:1"})))
 	require.Equal(t, secret.Credentials, g.withoutRefusedLogins(t.Context(), secret.Credentials, []string{"private:1"}))
@@ -170,7 +171,7 @@ func TestRestoreIgnoresAPinInAnotherRepository(t *testing.T) {
 	first, images := p.backUp(), p.images()
 	p.push("app:1")
 	p.update()
-	p.put(p.state(active, project.PinsFile), "app:1 intruder@"+p.tags["app:2"])
+	p.put(p.State(active, project.PinsFile), "app:1 intruder@"+p.tags["app:2"])
 	p.restore(first)
 	p.settle()
 	require.Equal(t, images, p.images())
@@ -185,7 +186,7 @@ func TestOldSecretDoesNotPullAgain(t *testing.T) {
 		p.update()
 		secrets = append(secrets, p.file.secret())
 	}
-	require.NoDirExists(t, p.state(secrets[0].ID().Revision))
+	require.NoDirExists(t, p.State(secrets[0].ID().Revision))
 	images := p.images()
 	p.push("db:1")
 	p.deliver(secrets[0])

@@ -5,7 +5,6 @@ package runner
 import (
 	"cmp"
 	"maps"
-	"path"
 	"reflect"
 	"regexp"
 	"slices"
@@ -115,13 +114,16 @@ func writers(dir string, o observed) []docker.Container {
 
 // users returns the running containers that can read a target, or a part of it.
 func users(t project.Target, o observed) []docker.Container {
+	return o.runningWith(func(m docker.Mount) bool { return o.shows(m, &t) })
+}
+
+// shows reports whether a mount shows a target, or a part of it.
+func (o observed) shows(m docker.Mount, t *project.Target) bool {
 	if t.Volume != "" {
-		return o.runningWith(func(m docker.Mount) bool { return m.Name == t.Volume })
+		return m.Name == t.Volume
 	}
-	dir := path.Join(project.Root, t.Path)
-	return o.runningWith(func(m docker.Mount) bool {
-		return o.overlaps(m, dir) && !t.IsNested(strings.TrimPrefix(m.Source, dir+"/"))
-	})
+	dir := t.GuestPath()
+	return o.overlaps(m, dir) && !t.IsNested(strings.TrimPrefix(m.Source, dir+"/"))
 }
 
 func (o observed) runningWith(matches func(docker.Mount) bool) []docker.Container {

@@ -41,7 +41,9 @@ type pluginModel struct {
 	before      func()
 	backups     int
 	storageDown bool
-	copy        filecopy.Copy
+	// onBackup, if set, takes each backup, and returns its ID.
+	onBackup func() string
+	copy     filecopy.Copy
 	// sent counts the bytes of contents. Unless cutAfter is 0, the connection breaks after that many.
 	sent, cutAfter int
 }
@@ -120,7 +122,7 @@ func (p *pluginModel) live() error {
 }
 
 func (p *pluginModel) report() *projectreport.Report {
-	unlock, err := p.tryLock(serviceLock, filelock.Exclusive)
+	unlock, err := p.TryLock(serviceLock, filelock.Exclusive)
 	require.NoError(p.t, err)
 	defer unlock()
 	report, _, _ := p.Check(p.t.Context(), "")
@@ -131,7 +133,7 @@ func (p *pluginModel) Ask(ctx context.Context, q project.Request) (*project.Resu
 	if err := p.live(); err != nil {
 		return nil, err
 	}
-	unlock, err := p.tryLock(serviceLock, filelock.Exclusive)
+	unlock, err := p.TryLock(serviceLock, filelock.Exclusive)
 	require.NoError(p.t, err)
 	defer unlock()
 	result := p.session.answer(ctx, &q, &p.output)
@@ -171,6 +173,8 @@ func (p *pluginModel) askWithData(ctx context.Context, q project.Request, write 
 	return result, rollout.ErrorOf(result)
 }
 
+func (p *pluginModel) Replacements() []project.Replacement { return p.copy.Replacements() }
+
 func (p *pluginModel) Review(_ context.Context, plan *project.Plan) error {
 	p.reviewed = plan
 	return p.live()
@@ -181,6 +185,9 @@ func (p *pluginModel) BackUp(context.Context) (string, error) {
 		return "", errors.New("the storage is down")
 	}
 	p.backups++
+	if p.onBackup != nil {
+		return p.onBackup(), p.live()
+	}
 	return fmt.Sprint("backup-", p.backups), p.live()
 }
 

@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 // pulledFile is not part of the data. It contains the value of Pending that this guest has written.
@@ -25,8 +26,8 @@ type pulls struct {
 }
 
 func (f files) pulls() pulls {
-	p, _ := readJSON[pulls](f.state(project.PullsFile)) // The next pull replaces a damaged file.
-	if own, _ := readJSON[map[string]string](f.local(pulledFile)); len(p.Pending) > 0 && !maps.Equal(own, p.Pending) {
+	p, _ := statedir.ReadJSON[pulls](f.State(project.PullsFile)) // The next pull replaces a damaged file.
+	if own, _ := statedir.ReadJSON[map[string]string](f.Local(pulledFile)); len(p.Pending) > 0 && !maps.Equal(own, p.Pending) {
 		p.Rejected, p.Pending = append(p.Rejected, p.Pending), nil
 	}
 	if p.Images == nil {
@@ -46,10 +47,10 @@ func (f files) markPending(v *revision) error {
 	}
 	p := f.pulls()
 	p.Pending = movedPins(old, v)
-	if err := f.writeJSON(f.local(pulledFile), p.Pending); err != nil {
+	if err := f.WriteJSON(f.Local(pulledFile), p.Pending); err != nil {
 		return err
 	}
-	return f.writeJSON(f.state(project.PullsFile), p)
+	return f.WriteJSON(f.State(project.PullsFile), p)
 }
 
 func (f files) clearPending() error {
@@ -58,7 +59,7 @@ func (f files) clearPending() error {
 		return nil
 	}
 	p.Pending = nil
-	return f.writeJSON(f.state(project.PullsFile), p)
+	return f.WriteJSON(f.State(project.PullsFile), p)
 }
 
 // movedPins returns the pins of a revision for which an earlier one has the same tag and another digest.
@@ -72,13 +73,13 @@ func movedPins(old, v *revision) map[string]string {
 func (r *Runner) notePull(ctx context.Context, q *project.Request, failure error) {
 	if p := r.pulls(); ctx.Err() == nil && !r.fenced() && p.Failed != (failure != nil) && (q.Kind == project.Pull || q.Pull && failure == nil) {
 		p.Failed = failure != nil
-		_ = r.writeJSON(r.state(project.PullsFile), p) // The status also reports a full disk.
+		_ = r.WriteJSON(r.State(project.PullsFile), p) // The status also reports a full disk.
 	}
 }
 
 // newerImages returns the services that a pull would update, and those that it would skip.
 func (f files) newerImages(v *revision) (newer, skipped []string) {
-	last, _ := readJSON[survey](f.state(surveyFile)) // The next survey replaces a damaged file.
+	last, _ := statedir.ReadJSON[survey](f.State(surveyFile)) // The next survey replaces a damaged file.
 	p := f.pulls()
 	for _, s := range v.services {
 		if p.skips(s.image, v) {

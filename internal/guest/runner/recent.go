@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 const (
@@ -21,8 +22,8 @@ const (
 
 // noteChange makes the last list of containers outdated.
 func (f files) noteChange(watching bool) {
-	if !watching || os.WriteFile(f.run(changeFile), []byte(rand.Text()), 0o600) != nil {
-		_ = os.Remove(f.run(changeFile)) // It may be absent.
+	if !watching || os.WriteFile(f.Volatile(changeFile), []byte(rand.Text()), 0o600) != nil {
+		_ = os.Remove(f.Volatile(changeFile)) // It may be absent.
 	}
 }
 
@@ -43,13 +44,13 @@ type recentContainers struct {
 }
 
 func (e recentEngine) Containers(ctx context.Context, project string) (_ []docker.Container, err error) {
-	now := recentContainers{Change: text(e.r.run(changeFile)), Project: project, At: e.r.now()}
-	last, _ := readJSON[recentContainers](e.r.run(recentFile)) // A damaged file is replaced.
+	now := recentContainers{Change: statedir.Text(e.r.Volatile(changeFile)), Project: project, At: e.r.now()}
+	last, _ := statedir.ReadJSON[recentContainers](e.r.Volatile(recentFile)) // A damaged file is replaced.
 	if now.Change != "" && last.Change == now.Change && last.Project == project && now.At.Sub(last.At).Abs() < recentLifetime {
 		return last.Containers, nil
 	}
 	if now.Containers, err = e.engine.Containers(ctx, project); err == nil {
-		_ = e.r.writeJSON(e.r.run(recentFile), now) // The next check asks again.
+		_ = e.r.WriteJSON(e.r.Volatile(recentFile), now) // The next check asks again.
 	}
 	return now.Containers, err
 }

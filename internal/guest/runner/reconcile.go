@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 )
 
 // These are the delays before the runner looks again for a Secret that has not arrived, and for a stopped Docker.
@@ -38,24 +39,27 @@ func (r *Runner) reconcile(ctx context.Context, exits []docker.Event) (time.Dura
 	if a.DockerDown = err != nil && ctx.Err() == nil; err != nil {
 		return dockerInterval, r.saveStatus(a)
 	}
-	if session == a.Session && (a.Phase == phaseStarting || a.Phase == phaseDone) {
+	if session == a.Session && (a.Phase == verdict.PhaseStarting || a.Phase == verdict.PhaseDone) {
 		w, err := r.follow(ctx, a, exits)
 		if err != nil {
 			return 0, err
 		}
 		r.repair(ctx, w, a)
-		if id := secret.ID().Revision; id != w.id && w.mayMigrate() && r.updateOf(id).Kind == project.Revert {
+		if id := secret.ID().Revision; id != w.id && w.MayMigrate() && r.updateOf(id).Kind == project.Revert {
 			return dockerInterval, nil // A retry has started the migration since the watch has ended.
 		}
 	}
-	if next := nextAttempt(a, secret.ID(), session, r.requests(), r.now()); next != nil {
+	if err := r.resumeAbandoned(a); err != nil {
+		return 0, err
+	}
+	if next := verdict.NextAttempt(a, secret.ID(), session, r.requests(), r.now()); next != nil {
 		if err := r.begin(ctx, next); err != nil {
 			return 0, err
 		}
 		a = next
 	}
 	for _, id := range a.Requests {
-		if err := r.remove(r.run("requests", id)); err != nil {
+		if err := r.Remove(r.Volatile("requests", id)); err != nil {
 			return 0, err
 		}
 	}
@@ -63,51 +67,53 @@ func (r *Runner) reconcile(ctx context.Context, exits []docker.Event) (time.Dura
 }
 
 // repair restarts the containers that Docker leaves down, or schedules the retry that does.
-func (r *Runner) repair(ctx context.Context, w *world, a *attempt) {
-	if a.Outcome == project.Succeeded && len(detached(w.revision, w.containers)) > 0 {
-		r.conclude(a, project.Failed, join(decide(w, a).problems))
+func (r *Runner) repair(ctx context.Context, w *world, a *verdict.Attempt) {
+	if a.Outcome == project.Succeeded && len(verdict.Detached(w.Services, w.Containers)) > 0 {
+		r.conclude(a, project.Failed, join(verdict.Decide(w.World, a).Problems))
 	}
-	if a.Outcome == project.Failed && w.hasMigratedSince(a.EndedAt) {
-		a.RetryAt = w.now
+	if a.Outcome == project.Failed && w.HasMigratedSince(a.EndedAt) {
+		a.RetryAt = w.Now
 	}
-	for i := range w.containers {
-		c := &w.containers[i]
-		if _, crashed := w.crashes[c.ID]; crashed && w.isFallenBystander(c) && !w.mayBeStopped(c, a) {
+	for i := range w.Containers {
+		c := &w.Containers[i]
+		if _, crashed := w.Crashes[c.ID]; crashed && w.IsFallenBystander(c) && !w.MayBeStopped(c, a) {
 			_ = r.docker.Start(ctx, c.ID) // The verdict reports a container that stays down.
 		}
 	}
 }
 
 // begin updates the records for a new attempt, and then stores it.
-func (r *Runner) begin(ctx context.Context, a *attempt) error {
+func (r *Runner) begin(ctx context.Context, a *verdict.Attempt) error {
 	w, err := r.record(ctx, a, nil, a.AfterOutage)
 	if err != nil {
 		return err
 	}
-	if a.Trigger == byRepeat && w.id == a.Secret.Revision {
-		maps.DeleteFunc(w.migrations, func(_ string, m migration) bool { return m.concluded() && m.State != migrationSucceeded })
-		if err := r.writeJSON(w.file(migrationsFile), w.migrations); err != nil {
+	if a.Trigger == verdict.ByRepeat && w.id == a.Secret.Revision {
+		maps.DeleteFunc(w.Migrations, func(_ string, m verdict.Migration) bool {
+			return m.Concluded() && m.State != verdict.MigrationSucceeded
+		})
+		if err := r.WriteJSON(w.file(migrationsFile), w.Migrations); err != nil {
 			return err
 		}
 	}
-	if err := r.write(r.run("log"), nil); err != nil {
+	if err := r.Write(r.Volatile("log"), nil); err != nil {
 		return err
 	}
 	return r.saveStatus(a)
 }
 
 // advance runs the phases of an attempt. An error that is not the project's fault leaves the phase to be repeated.
-func (r *Runner) advance(ctx context.Context, a *attempt, secret project.Secret) (wait time.Duration, _ error) {
-	log, err := os.OpenFile(r.run("log"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+func (r *Runner) advance(ctx context.Context, a *verdict.Attempt, secret project.Secret) (wait time.Duration, _ error) {
+	log, err := os.OpenFile(r.Volatile("log"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return 0, err
 	}
 	defer log.Close() //nolint:errcheck // the file is in memory
-	for wait == 0 && a.Phase != phaseDone {
+	for wait == 0 && a.Phase != verdict.PhaseDone {
 		switch a.Phase {
-		case phaseStaging:
+		case verdict.PhaseStaging:
 			err = r.stagingPhase(ctx, a, secret, log)
-		case phaseSwitching:
+		case verdict.PhaseSwitching:
 			err = r.switchingPhase(ctx, a, log)
 		default:
 			wait, err = r.startingPhase(ctx, a, log)
@@ -122,17 +128,20 @@ func (r *Runner) advance(ctx context.Context, a *attempt, secret project.Secret)
 			return 0, err
 		}
 	}
-	if a.Phase != phaseDone {
+	if a.Phase != verdict.PhaseDone {
 		return wait, nil
 	}
 	if err := r.saveStatus(a); err != nil {
 		return 0, err
 	}
 	if wait = r.maintain(ctx); a.Revision != r.revisionOf(stable) {
-		wait = min(wait, stableAfter)
+		wait = min(wait, verdict.StableAfter)
 	}
-	if u := r.updateOf(active); u.isOpen() {
-		wait = min(wait, u.probeInterval(r.now()))
+	if u := r.updateOf(active); u.IsOpen() {
+		wait = min(wait, u.ProbeInterval(r.now()))
+	}
+	if r.store().Pending() != nil { // No event announces the end of its session.
+		wait = min(wait, verdict.WatchInterval)
 	}
 	if a.Outcome != project.Succeeded {
 		wait = min(wait, a.RetryAt.Sub(r.now()))
@@ -140,29 +149,29 @@ func (r *Runner) advance(ctx context.Context, a *attempt, secret project.Secret)
 	return wait, nil
 }
 
-func (r *Runner) conclude(a *attempt, outcome project.Outcome, message string) {
+func (r *Runner) conclude(a *verdict.Attempt, outcome project.Outcome, message string) {
 	if a.Refusal != "" {
 		outcome, message = project.Refused, a.Refusal
 	}
-	if a.requested() || a.Trigger == byChange && !a.AfterOutage {
+	if a.Requested() || a.Trigger == verdict.ByChange && !a.AfterOutage {
 		a.UpdatedAt = r.now()
 	}
-	a.Phase, a.Outcome, a.Message = phaseDone, outcome, message
-	a.RetryDelay = min(max(2*a.RetryDelay, minRetryDelay), maxRetryDelay)
+	a.Phase, a.Outcome, a.Message = verdict.PhaseDone, outcome, message
+	a.RetryDelay = min(max(2*a.RetryDelay, verdict.MinRetryDelay), verdict.MaxRetryDelay)
 	a.EndedAt = r.now()
 	a.RetryAt = a.EndedAt.Add(a.RetryDelay)
 }
 
-func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Secret, log io.Writer) error {
+func (r *Runner) stagingPhase(ctx context.Context, a *verdict.Attempt, secret project.Secret, log io.Writer) error {
 	plan, err := r.stage(ctx, secret, log)
 	a.AwaitsData = errors.Is(err, errDataMissing)
 	if err == nil {
-		if a.requested() { // It has shown the plan.
+		if a.Requested() { // It has shown the plan.
 			a.Shown = plan.Warnings
 		} else {
 			warn(log, plan.LeftBehind)
 		}
-		a.Phase, a.Revision = phaseSwitching, a.Secret.Revision
+		a.Phase, a.Revision = verdict.PhaseSwitching, a.Secret.Revision
 		return nil
 	}
 	if ctx.Err() != nil {
@@ -173,18 +182,18 @@ func (r *Runner) stagingPhase(ctx context.Context, a *attempt, secret project.Se
 		a.Substitution = "the last project that worked runs instead of the deployed one, because " + err.Error()
 	} else {
 		a.Refusal, last = err.Error(), r.revisionOf(active)
-		if !a.AfterOutage || last == "" || last == a.Secret.Revision {
+		if !a.AfterOutage && !a.AfterPause || last == "" || last == a.Secret.Revision {
 			return err
 		}
 	}
 	fmt.Fprintln(log, "Starting the project that ran before")
-	if secret.Archive, err = os.ReadFile(r.state(last, project.KeyArchive)); err != nil {
+	if secret.Archive, err = os.ReadFile(r.State(last, project.KeyArchive)); err != nil {
 		return err
 	}
 	if _, err := r.stage(ctx, secret, log); err != nil {
 		return err
 	}
-	a.Phase, a.Revision = phaseSwitching, last
+	a.Phase, a.Revision = verdict.PhaseSwitching, last
 	return nil
 }
 
@@ -194,9 +203,9 @@ func warn(log io.Writer, warnings []string) {
 	}
 }
 
-func (r *Runner) switchingPhase(ctx context.Context, a *attempt, log io.Writer) (err error) {
-	if u := r.updateOf(a.Revision); u.startsAll(a) || !u.keepsStopped() && a.Revision != r.revisionOf(active) {
-		if err := r.remove(r.local(stoppedFile)); err != nil {
+func (r *Runner) switchingPhase(ctx context.Context, a *verdict.Attempt, log io.Writer) (err error) {
+	if u := r.updateOf(a.Revision); u.StartsAll(a) || !u.KeepsStopped() && a.Revision != r.revisionOf(active) {
+		if err := r.Remove(r.Local(stoppedFile)); err != nil {
 			return err
 		}
 	}
@@ -210,42 +219,43 @@ func (r *Runner) switchingPhase(ctx context.Context, a *attempt, log io.Writer) 
 		a.Warnings = append(a.Warnings, a.Substitution)
 	}
 	if a.Revision == a.Secret.Revision {
-		if err := r.remove(r.local(inheritedFile)); err != nil {
+		if err := r.Remove(r.Local(inheritedFile)); err != nil {
 			return err
 		}
 	}
 	warn(log, slices.DeleteFunc(slices.Clone(a.Warnings), func(warning string) bool { return slices.Contains(a.Shown, warning) }))
-	a.Phase, a.CreatedAt, a.ProgressAt = phaseStarting, r.now(), r.now()
+	a.Phase, a.CreatedAt, a.ProgressAt = verdict.PhaseStarting, r.now(), r.now()
+	a.AfterPause = false
 	return nil
 }
 
 // forgetEarlierAttempts gives the services a new start, unless the attempt is a retry. A crash counts for only one deploy.
-func (r *Runner) forgetEarlierAttempts(a *attempt) error {
+func (r *Runner) forgetEarlierAttempts(a *verdict.Attempt) error {
 	switch {
-	case a.Trigger == byTimer:
+	case a.Trigger == verdict.ByTimer:
 		return nil
-	case a.requested():
-		return errors.Join(r.remove(r.run(timelineFile)), r.remove(r.run(crashesFile)))
+	case a.Requested():
+		return errors.Join(r.Remove(r.Volatile(timelineFile)), r.Remove(r.Volatile(crashesFile)))
 	}
-	return r.remove(r.run(timelineFile))
+	return r.Remove(r.Volatile(timelineFile))
 }
 
 // startingPhase returns 0 if it can continue at once.
-func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (time.Duration, error) {
+func (r *Runner) startingPhase(ctx context.Context, a *verdict.Attempt, log io.Writer) (time.Duration, error) {
 	w, err := r.record(ctx, a, nil, false)
 	if err != nil {
 		return 0, err
 	}
-	plan := planStart(w, a)
+	plan := verdict.PlanStart(w.World, a)
 	switch {
-	case len(plan.start) > 0:
-		return 0, r.start(ctx, w, a, plan.start, log)
-	case plan.outcome == project.Failed:
-		r.showLogs(ctx, w, a, plan.problems, log)
-		return 0, errors.New(join(plan.problems))
-	case plan.outcome == project.Succeeded:
-		warn(log, w.endless())
-		if !w.update.isOpen() {
+	case len(plan.Start) > 0:
+		return 0, r.start(ctx, w, a, plan.Start, log)
+	case plan.Outcome == project.Failed:
+		r.showLogs(ctx, w, a, plan.Problems, log)
+		return 0, errors.New(join(plan.Problems))
+	case plan.Outcome == project.Succeeded:
+		warn(log, w.Endless())
+		if !w.Update.IsOpen() {
 			if err := r.markGood(w); err != nil {
 				return 0, err
 			}
@@ -256,23 +266,23 @@ func (r *Runner) startingPhase(ctx context.Context, a *attempt, log io.Writer) (
 		r.conclude(a, project.Succeeded, "")
 		return 0, nil
 	}
-	r.showWait(ctx, w, a, plan.problems, log)
-	return plan.recheckAfter, nil
+	r.showWait(ctx, w, a, plan.Problems, log)
+	return plan.RecheckAfter, nil
 }
 
-func join(problems []finding) string { return reported(problems).String() }
+func join(problems []verdict.Finding) string { return verdict.Reported(problems).String() }
 
-func (r *Runner) start(ctx context.Context, w *world, a *attempt, containers []docker.Container, log io.Writer) error {
+func (r *Runner) start(ctx context.Context, w *world, a *verdict.Attempt, containers []docker.Container, log io.Writer) error {
 	ctx = context.WithoutCancel(ctx) // Docker would complete the start anyway.
 	for i := range containers {
 		c := &containers[i]
-		if m := w.migrations[c.Service()]; w.service(c.Service()).migration && m.Container == "" {
-			if m.State != migrationEndless {
-				m.State = migrationStarted
+		if m := w.Migrations[c.Service()]; w.service(c.Service()).migration && m.Container == "" {
+			if m.State != verdict.MigrationEndless {
+				m.State = verdict.MigrationStarted
 			}
 			m.Container, m.Before = c.ID, c.State.StartedAt
-			w.migrations[c.Service()] = m
-			if err := r.writeJSON(w.file(migrationsFile), w.migrations); err != nil {
+			w.Migrations[c.Service()] = m
+			if err := r.WriteJSON(w.file(migrationsFile), w.Migrations); err != nil {
 				return err
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
@@ -69,7 +70,7 @@ func (r *Runner) tagNames(ctx context.Context, s *service, pin, id string, crede
 // has vanished. The error says which images the next guest may lack.
 func (r *Runner) ProtectImages(ctx context.Context) error {
 	secret, _ := r.readSecret() // Public images need no credentials.
-	unlock, err := r.lock(ctx, imagesLock, filelock.Shared)
+	unlock, err := r.Lock(ctx, imagesLock, filelock.Shared)
 	if err != nil {
 		return err
 	}
@@ -93,7 +94,7 @@ func (r *Runner) ProtectImages(ctx context.Context) error {
 					s.Moved[image] = pin
 				}
 			}
-			if asked[pin] || exists(r.savedImageFile(pin)) {
+			if asked[pin] || statedir.Exists(r.savedImageFile(pin)) {
 				continue
 			}
 			asked[pin] = true
@@ -108,7 +109,7 @@ func (r *Runner) ProtectImages(ctx context.Context) error {
 	if r.fenced() {
 		return errFenced
 	}
-	if err := r.writeJSON(r.state(surveyFile), s); err != nil || len(s.Problems) == 0 {
+	if err := r.WriteJSON(r.State(surveyFile), s); err != nil || len(s.Problems) == 0 {
 		return err
 	}
 	return errors.New(strings.Join(slices.Sorted(maps.Values(s.Problems)), "; "))
@@ -129,7 +130,7 @@ func (r *Runner) protectImage(ctx, asking context.Context, pin string, credentia
 
 // registryWarnings returns what the last survey has found about the pins of a revision.
 func (f files) registryWarnings(v *revision) (warnings []string) {
-	s, _ := readJSON[survey](f.state(surveyFile)) // The next survey replaces a damaged file.
+	s, _ := statedir.ReadJSON[survey](f.State(surveyFile)) // The next survey replaces a damaged file.
 	var moved []string
 	for _, image := range slices.Sorted(maps.Keys(v.pins)) {
 		if s.Moved[image] == v.pins[image] && !f.pulls().skips(image, v) {
@@ -147,7 +148,7 @@ func (f files) registryWarnings(v *revision) (warnings []string) {
 
 // maintain does the daily work if it is due, and returns the time until it is due again.
 func (r *Runner) maintain(ctx context.Context) time.Duration {
-	last, _ := readJSON[survey](r.state(surveyFile))
+	last, _ := statedir.ReadJSON[survey](r.State(surveyFile))
 	if r.surveyedAt.After(last.At) { // A full disk keeps a survey from being stored.
 		last.At = r.surveyedAt
 	}

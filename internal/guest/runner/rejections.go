@@ -61,7 +61,7 @@ func (r *Runner) reject(ctx context.Context, from string, target *revision) erro
 		p.Images[pin] = rejectedImage{ID: r.imageID(ctx, pin), Companion: len(blamed) > 0 && !slices.Contains(blamed, image)}
 	}
 	p.Rejected = append(p.Rejected, pins)
-	return r.writeJSON(r.state(project.PullsFile), p)
+	return r.WriteJSON(r.State(project.PullsFile), p)
 }
 
 // failedImages returns the images of the services that have failed the revision's watch. A port names no image,
@@ -82,7 +82,7 @@ func (r *Runner) accept(ctx context.Context, v *revision) error {
 		return nil
 	}
 	p.forget(func(image, pin string) bool { return r.isImage(ctx, v.pins[image], pin, p.Images[pin].ID) })
-	return r.writeJSON(r.state(project.PullsFile), p)
+	return r.WriteJSON(r.State(project.PullsFile), p)
 }
 
 // fetchUnlessRejected is like fetchImages, but keeps the active pins for the tags that still name a rejected image, and
@@ -122,5 +122,5 @@ func (r *Runner) fetchUnlessRejected(ctx context.Context, old, v *revision, cred
 	if len(p.Rejected) == 0 && maps.Equal(old.pins, v.pins) { // The publisher has withdrawn the image.
 		failure = r.forgetRollback(old.lastUpdate().State)
 	}
-	return services, errors.Join(failure, r.writeJSON(r.state(project.PullsFile), p))
+	return services, errors.Join(failure, r.WriteJSON(r.State(project.PullsFile), p))
 }

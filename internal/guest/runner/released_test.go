@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 // migratingApp has a built image, a pulled image and a migration.
@@ -23,7 +24,7 @@ func TestReleasedStateStartsAndRollsBack(t *testing.T) {
 	g := newGuest(t)
 	const archive = "testdata/786b0219.tar.gz"
 	require.FileExists(t, archive) // The result cache does not notice the files that tar opens.
-	require.NoError(t, exec.Command("tar", "-xzf", archive, "-C", g.root).Run())
+	require.NoError(t, exec.Command("tar", "-xzf", archive, "-C", g.Root).Run())
 	pinned := g.tags["app:1"]
 	g.push("app:1")
 
@@ -45,7 +46,7 @@ func TestReleasedUpdateRecordsKeepTheirMeaning(t *testing.T) {
 	p := &pluginModel{guestModel: newGuest(t), file: application("app:1", succeeds, "first"), pulled: 2, before: func() {}}
 	const archive = "testdata/1ca4344c.tar.gz"
 	require.FileExists(t, archive)
-	require.NoError(t, exec.Command("tar", "-xzf", archive, "-C", p.root).Run())
+	require.NoError(t, exec.Command("tar", "-xzf", archive, "-C", p.Root).Run())
 	working := []string{p.pin("app:1"), p.pin("db:1")}
 	p.push("db:1")
 	p.pushOtherPlatform("db:1")
@@ -55,4 +56,25 @@ func TestReleasedUpdateRecordsKeepTheirMeaning(t *testing.T) {
 	require.Equal(t, "backup-2", p.rollout.Backup)
 	p.night(rollout.Unchanged)
 	require.Equal(t, working, p.images())
+}
+
+// In the archive, the runner of 7029ff5b has received a large mount and an import, and has then rolled back a new app:1.
+func TestReleasedTransfersKeepTheirMeaning(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, true)
+	const archive = "testdata/7029ff5b.tar.gz"
+	require.FileExists(t, archive)
+	require.NoError(t, exec.Command("tar", "-xzf", archive, "-C", l.Root).Run())
+	_, err := l.d.CreateVolume(t.Context(), "compose_db", nil)
+	require.NoError(t, err)
+	l.file.transfers.Targets[0].Version, l.file.transfers.Targets[1].Version, l.pulled = 2, 2, 1
+	l.publish("app:1", "web", exitsAtOnce)
+	require.Equal(t, project.Succeeded, l.settle().Outcome)
+	require.Contains(t, l.night(rollout.Unchanged), "were rolled back")
+
+	l.failToDeploy("an earlier release has imported it")
+	l.source, l.file.pull = "", ""
+	l.mustDeploy(rollout.Updated)
+	l.requireCopy()
+	require.Equal(t, "log", statedir.Text(l.volume("wal")))
 }

@@ -19,12 +19,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
-)
-
-// These are the conditions of depends_on that require more than a start.
-const (
-	whenHealthy   = "service_healthy"
-	whenCompleted = "service_completed_successfully"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 )
 
 // revision is the content of a revision's directory. The zero value stands for no revision.
@@ -79,10 +75,10 @@ type definition struct {
 		Resources struct{ Limits struct{ CPUs any } }
 	}
 	Restart       string
-	ContainerName string                `json:"container_name"`
-	NetworkMode   string                `json:"network_mode"`
-	DependsOn     map[string]dependency `json:"depends_on"`
-	VolumesFrom   []string              `json:"volumes_from"`
+	ContainerName string                        `json:"container_name"`
+	NetworkMode   string                        `json:"network_mode"`
+	DependsOn     map[string]verdict.Dependency `json:"depends_on"`
+	VolumesFrom   []string                      `json:"volumes_from"`
 	Tmpfs         []string
 	Networks      map[string]any
 	Volumes       []struct {
@@ -90,11 +86,6 @@ type definition struct {
 		ReadOnly             bool `json:"read_only"`
 	}
 	Secrets, Configs []struct{ Source, Target string }
-}
-
-type dependency struct {
-	Condition string
-	Required  bool
 }
 
 // mount has either the name of a volume or a path of the guest.
@@ -134,12 +125,12 @@ func (f files) linked(link string) (*revision, error) {
 	return f.revision(id)
 }
 
-func (f files) revision(id string) (*revision, error) { return loadRevision(id, f.state(id)) }
+func (f files) revision(id string) (*revision, error) { return loadRevision(id, f.State(id)) }
 
 func (v *revision) file(name string) string { return filepath.Join(v.dir, name) }
 
 func (v *revision) lines(name string) []string {
-	return strings.FieldsFunc(text(v.file(name)), func(r rune) bool { return r == '\n' })
+	return strings.FieldsFunc(statedir.Text(v.file(name)), func(r rune) bool { return r == '\n' })
 }
 
 // fields splits a line at its spaces into a given number of fields.
@@ -160,9 +151,9 @@ func loadRevision(id, dir string) (*revision, error) {
 	if err := json.Unmarshal(bytes.ReplaceAll(content, []byte("$$"), []byte("$")), &model); err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w", v.file("compose.json"), err)
 	}
-	v.name, v.resources = text(v.file("name")), model.resources
-	v.pins = parsePins(text(v.file(project.PinsFile)))
-	if v.transfers, err = readJSON[project.Transfers](v.file(project.TransfersFile)); err != nil {
+	v.name, v.resources = statedir.Text(v.file("name")), model.resources
+	v.pins = parsePins(statedir.Text(v.file(project.PinsFile)))
+	if v.transfers, err = statedir.ReadJSON[project.Transfers](v.file(project.TransfersFile)); err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w", v.file(project.TransfersFile), err)
 	}
 	for _, line := range v.lines("mounts") {
@@ -181,7 +172,7 @@ func loadRevision(id, dir string) (*revision, error) {
 		v.services = append(v.services, s)
 	}
 	for _, s := range v.services {
-		s.awaited = slices.ContainsFunc(v.services, func(other *service) bool { return other.DependsOn[s.name].Condition == whenCompleted })
+		s.awaited = slices.ContainsFunc(v.services, func(other *service) bool { return other.DependsOn[s.name].Condition == verdict.WhenCompleted })
 		s.migration = s.awaited || s.oneShot && s.Restart == "no"
 	}
 	if err := v.loadLock(); err != nil {
@@ -242,13 +233,26 @@ func (s *service) addImageVolume(name, target string) {
 	}
 }
 
-// publishes reports whether a service publishes a port of the guest.
-func (s *service) publishes(port int) bool {
+// verdictServices returns what a verdict must know about the services.
+func (v *revision) verdictServices() (list []*verdict.Service) {
+	for _, s := range v.services {
+		list = append(list, &verdict.Service{
+			Name: s.name, Replicas: s.replicas, OneShot: s.oneShot, Migration: s.migration, Awaited: s.awaited,
+			DependsOn: s.DependsOn, NetworkMode: s.NetworkMode, Ports: s.publishedPorts(),
+		})
+	}
+	return list
+}
+
+func (s *service) publishedPorts() (published []string) {
 	ports, _ := s.attributes["ports"].([]any)
-	return slices.ContainsFunc(ports, func(entry any) bool {
+	for _, entry := range ports {
 		attributes, _ := entry.(map[string]any)
-		return attributes["published"] == strconv.Itoa(port)
-	})
+		if port, isSet := attributes["published"].(string); isSet {
+			published = append(published, port)
+		}
+	}
+	return published
 }
 
 // service returns nil if the revision does not run a service.

@@ -15,6 +15,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 )
 
 // These are commands of a migration.
@@ -46,7 +48,7 @@ func TestMistypedTagChangesNothing(t *testing.T) {
 	mistyped := application("app:11", succeeds, "second").secret()
 	_, err := g.beginDeploy(mistyped)
 	require.ErrorContains(t, err, "the image of the service cron cannot be pulled")
-	assert.NoDirExists(t, g.state(mistyped.ID().Revision))
+	assert.NoDirExists(t, g.State(mistyped.ID().Revision))
 	g.pass(10)
 	g.requireGreen()
 
@@ -65,9 +67,9 @@ func TestPlanNamesWhatChanges(t *testing.T) {
 	g := deployed(t)
 	next := application("app:1", succeeds, "second")
 	next.file = strings.NewReplacer("healthcheck: {}", "healthcheck: {}, environment: {PASSWORD: secret}, ports: [1]", "cron:", "worker:").Replace(next.file)
-	preview, err := g.preview(t.Context(), next.secret(), io.Discard)
+	preview, err := g.preview(t.Context(), &project.Request{Secret: next.secret()}, io.Discard)
 	require.NoError(t, err)
-	assert.NoDirExists(t, g.state(next.secret().ID().Revision))
+	assert.NoDirExists(t, g.State(next.secret().ID().Revision))
 	assert.Equal(t, preview, g.deploy(next, project.Succeeded))
 	assert.Equal(t, &project.Plan{Changes: []project.Change{
 		{Service: "db", Action: project.Recreate, Variables: []string{"PASSWORD"}, Attributes: []string{"ports"}},
@@ -132,7 +134,7 @@ func TestMigrationThatTheUserStopsHasNotSucceeded(t *testing.T) {
 func TestDeletedRevisionDoesNotBlockADeploy(t *testing.T) {
 	g := deployed(t)
 	g.deploy(application("app:2", succeeds, "first"), project.Succeeded)
-	require.NoError(t, os.RemoveAll(g.state(g.revisionOf(previous))))
+	require.NoError(t, os.RemoveAll(g.State(g.revisionOf(previous))))
 	g.deploy(application("app:3", succeeds, "first"), project.Succeeded)
 }
 
@@ -156,7 +158,7 @@ func TestHealthCheckEndsTheWatch(t *testing.T) {
 		return g.now.Sub(before)
 	}
 	assert.Equal(t, 2*time.Second, duration(services(`web: {image: "app:1", healthcheck: {}}`), project.Succeeded))
-	assert.Equal(t, watchTime, duration(services(`web: {image: "app:1"}`), project.Succeeded))
+	assert.Equal(t, verdict.WatchTime, duration(services(`web: {image: "app:1"}`), project.Succeeded))
 	assert.Equal(t, project.DefaultStartTimeout, duration(services(`web: {image: "app:1", healthcheck: {}, command: sick}`), project.Failed))
 	g.deploy(services(`db: {image: "db:1"}, web: {image: "app:2", depends_on: {db: {condition: service_healthy, required: true}}}`), project.Failed)
 	assert.Contains(t, g.settle().Message, "requires a healthcheck")
@@ -165,7 +167,7 @@ func TestHealthCheckEndsTheWatch(t *testing.T) {
 func TestPlannedStopsAndStartsKeepTheOrder(t *testing.T) {
 	t.Parallel()
 	g := newGuest(t)
-	g.put(g.path("/sys/fs/cgroup/memory.max"), "1000000\n")
+	g.put(g.Path("/sys/fs/cgroup/memory.max"), "1000000\n")
 	g.deploy(services(`db: {image: "db:1", restart: always, healthcheck: {}},
 		web: {image: "app:1", restart: always, depends_on: {db: {condition: service_healthy, required: true}}}`), project.Succeeded)
 	g.reboot()
@@ -217,7 +219,7 @@ func TestChangesOfVolumesAndNetworksApply(t *testing.T) {
 	t.Parallel()
 	g := newGuest(t)
 	g.deploy(withVolume("{name: one}"), project.Succeeded)
-	g.put(g.path("/volumes/one/file"), "data")
+	g.put(g.Path("/volumes/one/file"), "data")
 	plan := g.deploy(withVolume("{name: two}"), project.Succeeded)
 	assert.Equal(t, "two", g.container("web").Mounts[0].Name)
 	assert.Regexp(t, "the volume one .* web kept /data.*`name: one`", plan.LeftBehind)
@@ -240,7 +242,7 @@ func TestRenamedServiceNamesTheVolumeOfItsImage(t *testing.T) {
 	g := newGuest(t)
 	g.deploy(services(`old: {image: "db:1"}`), project.Succeeded)
 	name := project.AnonymousVolume("old", "/var/lib/db")
-	g.put(g.path("/volumes", name, "rows"), "data")
+	g.put(g.Path("/volumes", name, "rows"), "data")
 	assert.Regexp(t, name+".* old kept /var/lib/db", g.deploy(services(`new: {image: "db:1"}`), project.Succeeded).LeftBehind)
 }
 
@@ -248,7 +250,7 @@ func TestUpdateKeepsWhatAServiceWritesAsItStops(t *testing.T) {
 	g := deployed(t)
 	g.onStop = func(*fakeContainer) { g.put(g.site("photo"), "saved") }
 	g.deploy(application("app:1", succeeds, "second"), project.Succeeded)
-	assert.Equal(t, "saved first", text(g.site("photo"))+" "+text(g.site("index")))
+	assert.Equal(t, "saved first", statedir.Text(g.site("photo"))+" "+statedir.Text(g.site("index")))
 	assert.Regexp(t, "site has changed in the guest", g.requireGreen())
 
 	g.history = nil
@@ -265,7 +267,7 @@ func TestFingerprintIsThatOfTheScript(t *testing.T) {
 	}
 	require.NoError(t, os.Symlink("a/c", g.site("link")))
 	v := &revision{uploads: []upload{{path: "project/site"}, {path: "project/site/inner"}}}
-	sum, err := fingerprint(g.path(project.Root), v, v.uploads[0], nil)
+	sum, err := fingerprint(g.Path(project.Root), v, v.uploads[0], nil)
 	require.NoError(t, err)
 	assert.Equal(t, "219e639073fed870c307a603b61315b7a18c1e70de5c8e7e35c4b90d8b1503e8", sum)
 }
@@ -287,9 +289,9 @@ func TestVanishedImageMovesWithTheData(t *testing.T) {
 	require.ErrorContains(t, g.ProtectImages(t.Context()), "may lack the image db:1: its registry did not answer")
 	g.registryDown = false
 	g.deploy(application("app:2", succeeds, "first"), project.Succeeded)
-	g.now = g.now.Add(stableAfter)
+	g.now = g.now.Add(verdict.StableAfter)
 	g.deploy(application("app:3", succeeds, "first"), project.Succeeded)
-	blobs, _ := filepath.Glob(g.state(imagesDir, blobsDir, "*"))
+	blobs, _ := filepath.Glob(g.State(imagesDir, blobsDir, "*"))
 	assert.Empty(t, blobs)
 	assert.Len(t, g.d.images, 3, "only db:1, app:2 and app:3 remain")
 }
@@ -324,10 +326,10 @@ func TestStagedRevisionLastsAnHour(t *testing.T) {
 	_, err := g.stage(t.Context(), staged, io.Discard)
 	require.NoError(t, err)
 	require.NoError(t, g.cleanUp(t.Context()))
-	assert.DirExists(t, g.state(staged.ID().Revision))
+	assert.DirExists(t, g.State(staged.ID().Revision))
 	g.now = g.now.Add(stagedLifetime)
 	g.forgetExpired()
-	assert.NoDirExists(t, g.state(staged.ID().Revision))
+	assert.NoDirExists(t, g.State(staged.ID().Revision))
 	require.NoError(t, g.cleanUp(t.Context()))
 	assert.Len(t, g.d.images, 2)
 
@@ -349,23 +351,21 @@ func TestMountPointIsNotData(t *testing.T) {
 	g.put(g.site("mounted.conf"), "")
 	g.deploy(application("app:1", succeeds, "second"), project.Succeeded)
 	g.deploy(application("app:1", succeeds, "third"), project.Succeeded)
-	assert.Equal(t, "third", text(g.site("index")))
+	assert.Equal(t, "third", statedir.Text(g.site("index")))
 	assert.FileExists(t, g.site("mounted.conf"))
 }
 
 func TestUploadOfAnotherMountIsNotData(t *testing.T) {
 	g := deployed(t)
-	require.NoError(t, os.Remove(g.state("mounts", siteKey))) // The earlier revision had mounted each file by itself.
+	require.NoError(t, os.Remove(g.State("mounts", siteKey))) // The earlier revision had mounted each file by itself.
 	g.deploy(application("app:1", succeeds, "second"), project.Succeeded)
-	assert.Equal(t, "second", text(g.site("index")))
+	assert.Equal(t, "second", statedir.Text(g.site("index")))
 }
 
-func TestPlanWarnsOfDataWithoutAdvisingToDeleteAnotherMount(t *testing.T) {
+func TestPlanWarnsOfDataWithoutAdvisingToDeleteItByHand(t *testing.T) {
 	g := deployed(t)
 	g.put(g.site("photo"), "saved")
-	assert.Regexp(t, "site has changed in the guest", g.deploy(application("app:1", succeeds, "second"), project.Succeeded).Warnings)
-	v := &revision{uploads: []upload{{path: "project"}, {path: "project/db"}}}
-	assert.Contains(t, v.dataWarning(v.uploads[0]), "remove its files in the guest except for /srv/compose/project/db,")
+	assert.Regexp(t, "site has changed in the guest.*--replace-data './site'", g.deploy(application("app:1", succeeds, "second"), project.Succeeded).Warnings)
 }
 
 func TestContainerNameCanMoveToAnotherService(t *testing.T) {
@@ -400,11 +400,11 @@ func TestMissingLinkIsReportedAndDeletesNothing(t *testing.T) {
 	first := g.revisionOf(active)
 	g.deploy(application("app:2", succeeds, "first"), project.Succeeded)
 	for _, link := range []string{active, good, previous} {
-		require.NoError(t, os.Remove(g.state(link)))
+		require.NoError(t, os.Remove(g.State(link)))
 	}
 	g.forgetExpired()
 	require.NoError(t, g.cleanUp(t.Context()))
-	assert.DirExists(t, g.state(first))
+	assert.DirExists(t, g.State(first))
 	assert.Len(t, g.d.images, 3, "db:1, app:1 and app:2 remain")
 	g.requireRed("the project's state in /srv/compose/.state is missing")
 

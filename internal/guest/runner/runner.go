@@ -12,6 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
@@ -61,19 +63,20 @@ type Runner struct {
 	// sleep waits between two looks at the service's progress.
 	sleep func(ctx context.Context, d time.Duration) error
 	// probe sends a request to the port of a route.
-	probe func(ctx context.Context, route project.Route) routeAnswer
+	probe func(ctx context.Context, route project.Route) verdict.RouteAnswer
 	// journal receives the logs that must outlast their containers.
 	journal io.Writer
 	// space returns the free and the total bytes of the disk.
 	space func() (free, total int64)
 	// surveyedAt is when this process has last asked the registries, and probedAt is when it has last probed the routes.
-	surveyedAt, probedAt time.Time
+	// TCP routes have their own time.
+	surveyedAt, probedAt, probedTCPAt time.Time
 }
 
 // New returns the runner of this guest.
 func New() *Runner {
 	r := &Runner{
-		files: files{root: "/", beforeWrite: func() error { return nil }}, docker: docker.New(),
+		files: files{statedir.Dir{Root: "/", BeforeWrite: func() error { return nil }}}, docker: docker.New(),
 		resolve: resolveInRegistry, identify: identifyInRegistry,
 		fenced: freeze.Fenced, now: time.Now, space: diskSpace, sleep: sleep.For, probe: probeRoute, journal: io.Discard,
 	}
@@ -81,26 +84,6 @@ func New() *Runner {
 	return r
 }
 
-// path returns where this process finds a path of the guest.
-func (f files) path(elements ...string) string {
-	return filepath.Join(f.root, filepath.Join(elements...))
-}
-
-// state returns a path in the state that backups contain.
-func (f files) state(elements ...string) string {
-	return f.path(project.State, filepath.Join(elements...))
-}
-
-// local returns a path in the state that lasts as long as the guest.
-func (f files) local(elements ...string) string {
-	return f.path(filepath.Dir(project.Runner), filepath.Join(elements...))
-}
-
-// run returns a path in the state that lasts until the guest restarts.
-func (f files) run(elements ...string) string {
-	return f.path("/run/infra-compose", filepath.Join(elements...))
-}
-
 func (f files) secrets(elements ...string) string {
-	return f.path(guest.SecretsDir, filepath.Join(elements...))
+	return f.Path(guest.SecretsDir, filepath.Join(elements...))
 }

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
 // savedImage is an image in the data. Its files are named by their hashes, so images share their layers.
@@ -32,7 +33,7 @@ const (
 func (s savedImage) blobs() []string { return append([]string{s.Config}, s.Layers...) }
 
 func (f files) savedImageFile(pin string) string {
-	return f.state(imagesDir, project.Digest([]byte(pin))+".json")
+	return f.State(imagesDir, project.Digest([]byte(pin))+".json")
 }
 
 // saveImage adds a local image to the data, unless all saved images would then exceed room bytes. The caller holds
@@ -59,24 +60,24 @@ func (r *Runner) saveImage(ctx context.Context, pin string, room int64) error {
 	if err != nil {
 		return err
 	}
-	if size := sizeOfFiles(work) + sizeOfFiles(r.state(imagesDir, blobsDir)); size > room {
+	if size := sizeOfFiles(work) + sizeOfFiles(r.State(imagesDir, blobsDir)); size > room {
 		return fmt.Errorf("the project's images would have %d MiB, which its backups have no room for: raise data.maxSize with deploy --max-backup-size", size>>20)
 	}
-	if err := syncAll(work); err != nil {
+	if err := statedir.SyncAll(work); err != nil {
 		return err
 	}
 	if r.fenced() {
 		return errFenced
 	}
 	for _, blob := range saved.blobs() {
-		if !exists(r.state(imagesDir, blob)) {
-			if err := r.rename(filepath.Join(work, path.Base(blob)), r.state(imagesDir, blob)); err != nil {
+		if !statedir.Exists(r.State(imagesDir, blob)) {
+			if err := r.Rename(filepath.Join(work, path.Base(blob)), r.State(imagesDir, blob)); err != nil {
 				return err
 			}
 		}
 	}
 	saved.ID = image.ID
-	return r.writeJSON(r.savedImageFile(pin), saved)
+	return r.WriteJSON(r.savedImageFile(pin), saved)
 }
 
 func sizeOfFiles(dir string) (size int64) {
@@ -102,7 +103,7 @@ func (r *Runner) receiveImage(archive *tar.Reader, dir string) (savedImage, erro
 		case err != nil:
 		case header.Name == "manifest.json":
 			err = json.NewDecoder(archive).Decode(&manifest)
-		case header.Typeflag == tar.TypeReg && path.Dir(header.Name) == blobsDir && !exists(r.state(imagesDir, header.Name)):
+		case header.Typeflag == tar.TypeReg && path.Dir(header.Name) == blobsDir && !statedir.Exists(r.State(imagesDir, header.Name)):
 			var file *os.File
 			if file, err = os.Create(filepath.Join(dir, path.Base(header.Name))); err == nil {
 				_, err = io.Copy(file, archive)
@@ -117,7 +118,7 @@ func (r *Runner) receiveImage(archive *tar.Reader, dir string) (savedImage, erro
 
 // loadImage gives a saved image to Docker.
 func (r *Runner) loadImage(ctx context.Context, pin string) error {
-	saved, err := readJSON[savedImage](r.savedImageFile(pin))
+	saved, err := statedir.ReadJSON[savedImage](r.savedImageFile(pin))
 	if err != nil {
 		return err
 	}
@@ -143,7 +144,7 @@ func (r *Runner) sendImage(archive *tar.Writer, saved savedImage) error {
 		return err
 	}
 	for _, blob := range saved.blobs() {
-		if err := sendFile(archive, blob, r.state(imagesDir, blob)); err != nil {
+		if err := sendFile(archive, blob, r.State(imagesDir, blob)); err != nil {
 			return err
 		}
 	}

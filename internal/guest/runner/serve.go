@@ -17,6 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
@@ -46,7 +47,7 @@ func (i *inbox) notify() {
 
 // Serve reconciles the project until ctx ends, and then stops it. If it fails, the containers keep running.
 func (r *Runner) Serve(ctx context.Context, log io.Writer) error {
-	unlock, err := r.lock(ctx, serviceLock, filelock.Exclusive)
+	unlock, err := r.Lock(ctx, serviceLock, filelock.Exclusive)
 	if err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (r *Runner) Serve(ctx context.Context, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(r.run("requests"), 0o700); err != nil {
+	if err := os.MkdirAll(r.Volatile("requests"), 0o700); err != nil {
 		return err
 	}
 	in := &inbox{wake: make(chan struct{}, 1), cancel: func() {}}
@@ -69,12 +70,12 @@ func (r *Runner) Serve(ctx context.Context, log io.Writer) error {
 		_ = watcher.Close() // The process ends.
 		watchers.Wait()
 	}()
-	self, _ := os.Stat(r.path(project.Runner))
+	self, _ := os.Stat(r.Path(project.Runner))
 	for ctx.Err() == nil {
-		for _, dir := range []string{r.secrets(), r.run("requests"), r.local()} {
+		for _, dir := range []string{r.secrets(), r.Volatile("requests"), r.Local()} {
 			_ = watcher.Add(dir) // Without the Secret's directory, reconcile polls.
 		}
-		if now, err := os.Stat(r.path(project.Runner)); err == nil && !os.SameFile(self, now) {
+		if now, err := os.Stat(r.Path(project.Runner)); err == nil && !os.SameFile(self, now) {
 			return ErrUpgraded
 		}
 		select {
@@ -132,7 +133,7 @@ func (r *Runner) watchFiles(watcher *fsnotify.Watcher, in *inbox) {
 			if !open {
 				return
 			}
-			if filepath.Dir(e.Name) == r.local() && e.Name != r.path(project.Runner) {
+			if filepath.Dir(e.Name) == r.Local() && e.Name != r.Path(project.Runner) && r.store().Pending() == nil {
 				continue
 			}
 		case _, open := <-watcher.Errors: // Events were lost.
@@ -144,7 +145,7 @@ func (r *Runner) watchFiles(watcher *fsnotify.Watcher, in *inbox) {
 		secret, _ := r.readSecret()
 		a, _ := r.status()
 		id := secret.ID()
-		asks := func(q request) bool { return q.Secret == id && !slices.Contains(a.Requests, q.ID) }
+		asks := func(q verdict.Request) bool { return q.Secret == id && !slices.Contains(a.Requests, q.ID) }
 		if id != in.secret || slices.ContainsFunc(r.requests(), asks) {
 			in.cancel()
 		}

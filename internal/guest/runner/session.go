@@ -13,6 +13,8 @@ import (
 	"io"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/transfer"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
@@ -28,8 +30,10 @@ type session struct {
 	unlock func()
 	mirror *mirror
 	// transfers has the surveyed targets by their keys. owner identifies the session once it has begun a transfer.
-	transfers map[string]*transfer
+	transfers map[string]*transfer.Receiver
 	owner     string
+	// endPause is set once the session has stopped services for a replacement.
+	endPause func()
 }
 
 // incoming is a request with the bytes that follow its line.
@@ -111,7 +115,7 @@ func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error
 		return err
 	}
 	s := &session{Runner: r, requests: requests}
-	defer s.endBuild()
+	defer s.end()
 	for q := range requests {
 		if q.Operation == project.Data { // It belongs to an upload that has ended.
 			continue
@@ -122,6 +126,15 @@ func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error
 		}
 	}
 	return nil
+}
+
+// end releases the session's locks.
+func (s *session) end() {
+	s.endBuild()
+	if s.endPause != nil {
+		s.endPause()
+		s.endPause = nil
+	}
 }
 
 func (s *session) answer(ctx context.Context, q *project.Request, log io.Writer) project.Result {
@@ -145,7 +158,7 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 	case project.Check:
 		return s.checkBeforeUpdate(ctx, q)
 	case project.Preview:
-		result.Plan, err = s.preview(ctx, q.Secret, log)
+		result.Plan, err = s.preview(ctx, q, log)
 	case project.Stage:
 		result.Plan, err = s.stageGuarded(ctx, q, log)
 	case project.Expect:
@@ -161,8 +174,14 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 		return s.unbuilt(ctx, q)
 	case project.Compare, project.List, project.Upload:
 		result.Indexes, err = s.synchronize(ctx, q)
-	case project.Survey, project.Begin, project.Offer, project.Send, project.Seal:
+	case project.Survey, project.Begin, project.Offer, project.Reuse, project.Send, project.Seal:
 		return s.handleTransfer(ctx, q)
+	case project.Pause:
+		err = s.pause(ctx, q, log)
+	case project.Acknowledge:
+		err = s.store().Acknowledge()
+	case project.WatchRestore:
+		return s.watchRestore(ctx, log)
 	case project.BuildImages:
 		defer s.endBuild()
 		err = s.spareHost(ctx, q.HostFree, func(ctx context.Context) error { return s.build(ctx, q, log) })
@@ -211,6 +230,11 @@ func (s *session) expect(ctx context.Context, q *project.Request) (result projec
 	if err := s.takeOver(ctx); err != nil {
 		return result, err
 	}
+	if s.endPause != nil && q.Kind != project.Revert {
+		if err := s.asOwner(ctx, func(ctx context.Context) error { return s.recordBackup(ctx, q) }); err != nil {
+			return result, err
+		}
+	}
 	last, err := s.Mark(q.Backup)
 	if err != nil {
 		return result, err
@@ -228,6 +252,6 @@ func (s *session) expect(ctx context.Context, q *project.Request) (result projec
 
 // request asks the service for an attempt, and returns the request's ID.
 func (f files) request(secret project.SecretID) (string, error) {
-	q := request{ID: rand.Text(), Secret: secret, Repeat: f.revisionOf(active) == secret.Revision}
-	return q.ID, f.writeJSON(f.run("requests", q.ID), q)
+	q := verdict.Request{ID: rand.Text(), Secret: secret, Repeat: f.revisionOf(active) == secret.Revision}
+	return q.ID, f.WriteJSON(f.Volatile("requests", q.ID), q)
 }

@@ -19,6 +19,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
@@ -67,7 +68,7 @@ func TestNewSecretEndsAnAttemptThatHangs(t *testing.T) {
 	hanging, next := services(`web: {image: "hangs:1"}`).secret(), services(`web: {image: "app:1", command: missing}`).secret()
 	g.deliver(hanging)
 	defer g.serve()()
-	for !strings.Contains(text(g.run("log")), "Pulling") {
+	for !strings.Contains(statedir.Text(g.Volatile("log")), "Pulling") {
 		require.NoError(t, sleep.For(t.Context(), pollInterval))
 	}
 	ask := g.connect()

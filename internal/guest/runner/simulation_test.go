@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
@@ -37,7 +38,7 @@ func TestUpdateSurvivesACrashAfterEachStep(t *testing.T) {
 		require.Equal(t, project.Succeeded, g.settle().Outcome, "step %d", steps)
 		require.Equal(t, 1, g.runs["migrate"], "step %d", steps)
 		require.NotContains(t, g.history, "stop db")
-		require.Equal(t, "second text", text(g.site("index"))+" "+text(g.site("about")))
+		require.Equal(t, "second text", statedir.Text(g.site("index"))+" "+statedir.Text(g.site("about")))
 		require.Equal(t, first.secret().ID().Revision, g.revisionOf(previous))
 		if g.crashAfter > 0 {
 			return
@@ -155,13 +156,13 @@ func (s *simulation) workingPins() map[string]string {
 	if _, err := s.check(); err != nil || a.Substitution != "" {
 		return nil
 	}
-	return parsePins(text(s.state(active, project.PinsFile)))
+	return parsePins(statedir.Text(s.State(active, project.PinsFile)))
 }
 
 func (s *simulation) verify() {
 	for _, name := range s.written {
-		aside, _ := filepath.Glob(s.path(project.Root, asideDir, "*/project/site", name))
-		require.True(s.t, exists(s.site(name)) || len(aside) > 0, "%s is lost", name)
+		aside, _ := filepath.Glob(s.Path(project.Root, asideDir, "*/project/site", name))
+		require.True(s.t, statedir.Exists(s.site(name)) || len(aside) > 0, "%s is lost", name)
 	}
 	for _, link := range []string{active, good, previous} {
 		_, err := s.linked(link)
@@ -179,16 +180,18 @@ func (s *simulation) verify() {
 	}
 	require.Equal(s.t, succeeds[:6], s.container("migrate").command()[:6], "the check passes without a migration")
 	if len(s.written) == 0 {
-		wanted, err := os.ReadFile(s.state(active, "files/project/site/index"))
+		wanted, err := os.ReadFile(s.State(active, "files/project/site/index"))
 		require.NoError(s.t, err)
-		require.Equal(s.t, string(wanted), text(s.site("index")))
+		require.Equal(s.t, string(wanted), statedir.Text(s.site("index")))
 	}
 }
 
 func TestRolloutSurvivesThePluginsDeathAtEachStep(t *testing.T) {
 	t.Parallel()
 	for steps := 1; ; steps++ {
-		p := newPlugin(t, application("app:1", succeeds, "first"))
+		file := application("app:1", succeeds, "first")
+		file.file = strings.Replace(file.file, `cron: {image: "app:1"}`, `cron: {image: "app:2"}`, 1) // A rollback would wait for a changed one.
+		p := newPlugin(t, file)
 		old := p.image("web")
 		p.publish("app:1", "migrate", fails)
 		p.dieAfter = steps

@@ -3,15 +3,19 @@
 package runner
 
 import (
+	"context"
+	"errors"
 	"io"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
@@ -100,16 +104,6 @@ func TestOneCrashOfAnUnchangedServiceUndoesNoUpdate(t *testing.T) {
 	}
 }
 
-func TestExitOfAnUnchangedServiceIsNoFailureBeforeItsEvent(t *testing.T) {
-	t.Parallel()
-	m := newWatch(0)
-	m.Phase, m.now = phaseDone, m.now.Add(90*time.Second)
-	m.apply("side", "exits")
-	m.timeline = timeline{Revision: m.id, Services: map[string]progress{"side": {PassedAt: m.CreatedAt}}}
-	m.extendTimeline([]routeAnswer{m.route})
-	require.Equal(t, revisionStarting, decide(&m.world, &m.attempt).state)
-}
-
 func TestCrashLoopOfAnUnchangedServiceFailsOnlyTheUpdate(t *testing.T) {
 	t.Parallel()
 	p := newPlugin(t, services(publishedWeb+`, side: {image: "app:2", restart: always}`))
@@ -146,7 +140,7 @@ func TestDeployRecreatesAContainerThatKeepsCrashing(t *testing.T) {
 	require.Equal(t, project.Failed, g.settle().Outcome)
 	g.pass(3)
 	db := g.container("db").ID
-	plan, err := g.preview(t.Context(), application("app:1", succeeds, "first").secret(), io.Discard)
+	plan, err := g.preview(t.Context(), &project.Request{Secret: application("app:1", succeeds, "first").secret()}, io.Discard)
 	require.NoError(t, err)
 	require.Contains(t, plan.Changes, project.Change{Service: "web", Action: project.Recreate, Crashed: true})
 	g.deploy(application("app:1", succeeds, "first"), project.Succeeded)
@@ -192,4 +186,53 @@ func TestUnattendedUpdateWaitsForAProjectThatIsStillStarting(t *testing.T) {
 	p.onStop = func(c *fakeContainer) { require.False(t, p.isMigrating(c)) }
 	p.publish("app:1", "web", "500")
 	p.night(rollout.RolledBack)
+}
+
+func TestChangedServiceIsNotStoppedBeforeItHasBeenSeenToWork(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		file, migrating, crashing string
+		meanwhile                 verdict.RouteAnswer
+	}{
+		"a database without a health check": {
+			`db: {image: "app:2", restart: always}, web: {image: "app:1", restart: always, ports: [{published: "80"}], depends_on: {db: {condition: service_started}}}`,
+			"db", "web", verdict.RouteAnswer{Answer: verdict.Closes},
+		},
+		"an application behind its own proxy": {
+			publishedWeb + `, app: {image: "app:2", restart: always}, worker: {image: "app:2", restart: always}`,
+			"app", "worker", verdict.RouteAnswer{Answer: verdict.Listens, Status: 502},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlugin(t, services(c.file))
+			p.publish("app:2", c.migrating, migratesInEntryPoint)
+			p.probe = func(_ context.Context, route project.Route) verdict.RouteAnswer {
+				if p.isMigrating(p.container(c.migrating)) {
+					return verdict.RouteAnswer{Route: route, Answer: c.meanwhile.Answer, Status: c.meanwhile.Status}
+				}
+				return verdict.AnswerWith(route, 200)
+			}
+			p.before = func() {
+				p.container(c.crashing).program = ""
+				if p.isMigrating(p.container(c.migrating)) {
+					p.container(c.crashing).program = exitsAtOnce
+				}
+			}
+			p.onStop = func(c *fakeContainer) {
+				assert.False(t, p.isMigrating(c), "%s is stopped in its migration", c.Service())
+			}
+			p.night(rollout.Updated)
+		})
+	}
+}
+
+func TestFailureSaysWhetherTimeHasRunOut(t *testing.T) {
+	t.Parallel()
+	for command, timedOut := range map[string]bool{"sick": true, exitsAtOnce: false} {
+		p := newPlugin(t, services(checkedWeb))
+		p.publish("app:1", "web", command)
+		_, err := p.pull(rollout.Options{Watch: time.Minute})
+		failure, _ := errors.AsType[*rollout.RunnerError](err)
+		require.Equal(t, timedOut, failure.TimedOut, command)
+	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
@@ -34,7 +35,7 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 	if r.fenced() {
 		return nil, errFenced
 	}
-	unlock, err := r.lock(ctx, imagesLock, filelock.Shared)
+	unlock, err := r.Lock(ctx, imagesLock, filelock.Shared)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 	if err != nil {
 		return nil, err
 	}
-	plan, err := r.plan(ctx, v, q.Kind)
+	plan, err := r.plan(ctx, v, q)
 	if err != nil || v.id == r.revisionOf(active) && !rebuilt {
 		return plan, err
 	}
@@ -83,7 +84,7 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 		return nil, errFenced
 	}
 	if q.Kind == project.Pull {
-		if stopped, _ := readJSON[[]string](r.local(stoppedFile)); len(stopped) > 0 {
+		if stopped, _ := statedir.ReadJSON[[]string](r.Local(stoppedFile)); len(stopped) > 0 {
 			plan.Warnings = append(plan.Warnings, "these services stay stopped, so the update does not test them: "+strings.Join(stopped, ", "))
 		}
 		err = r.markPending(v)
@@ -92,25 +93,25 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 }
 
 // preview returns the plan for a Secret without a pull, so it does not know the images of new references.
-func (r *Runner) preview(ctx context.Context, secret project.Secret, log io.Writer) (*project.Plan, error) {
-	unlock, err := r.lock(ctx, imagesLock, filelock.Shared)
+func (r *Runner) preview(ctx context.Context, q *project.Request, log io.Writer) (*project.Plan, error) {
+	unlock, err := r.Lock(ctx, imagesLock, filelock.Shared)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	v, discard, err := r.open(ctx, secret.Archive, log)
+	v, discard, err := r.open(ctx, q.Secret.Archive, log)
 	if err != nil {
 		return nil, err
 	}
 	defer discard()
-	return r.plan(ctx, v, project.Deploy)
+	return r.plan(ctx, v, &project.Request{Kind: project.Deploy, Replacements: q.Replacements})
 }
 
 // open returns an archive's revision with the pins that it inherits. A new one is in a temporary directory.
 func (r *Runner) open(ctx context.Context, archive []byte, log io.Writer) (v *revision, discard func(), err error) {
 	id, discard := project.Digest(archive), func() {}
-	dir := r.state(id)
-	if !exists(dir) {
+	dir := r.State(id)
+	if !statedir.Exists(dir) {
 		if dir, err = r.temporaryDir(); err != nil {
 			return nil, nil, err
 		}
@@ -161,16 +162,16 @@ func (r *Runner) keep(v *revision) error {
 	for _, image := range slices.Sorted(maps.Keys(v.pins)) {
 		pins = fmt.Appendln(pins, image, v.pins[image])
 	}
-	if err := r.write(v.file(project.PinsFile), pins); err != nil {
+	if err := r.Write(v.file(project.PinsFile), pins); err != nil {
 		return err
 	}
-	if err := r.writeJSON(v.file(stagedFile), r.now()); err != nil || v.dir == r.state(v.id) {
+	if err := r.WriteJSON(v.file(stagedFile), r.now()); err != nil || v.dir == r.State(v.id) {
 		return err
 	}
-	if err := syncAll(v.dir); err != nil {
+	if err := statedir.SyncAll(v.dir); err != nil {
 		return err
 	}
-	if err := r.rename(v.dir, r.state(v.id)); !errors.Is(err, os.ErrExist) { // Another process may have been faster.
+	if err := r.Rename(v.dir, r.State(v.id)); !errors.Is(err, os.ErrExist) { // Another process may have been faster.
 		return err
 	}
 	return nil
@@ -187,7 +188,7 @@ func (r *Runner) writeLock(ctx context.Context, v *revision) error {
 		}
 		var records []byte
 		for _, key := range s.uploads {
-			if record := text(r.state("mounts", key)); record != "" {
+			if record := statedir.Text(r.State("mounts", key)); record != "" {
 				records = fmt.Appendln(records, record)
 			}
 		}
@@ -203,11 +204,11 @@ func (r *Runner) writeLock(ctx context.Context, v *revision) error {
 		}
 		l.Services[s.name] = locked
 	}
-	return r.writeJSON(v.file("lock.yaml"), l)
+	return r.WriteJSON(v.file("lock.yaml"), l)
 }
 
 // plan compares a revision with the active one.
-func (r *Runner) plan(ctx context.Context, v *revision, kind project.Kind) (*project.Plan, error) {
+func (r *Runner) plan(ctx context.Context, v *revision, q *project.Request) (*project.Plan, error) {
 	old, err := r.linked(active)
 	if err != nil {
 		return nil, err
@@ -219,19 +220,19 @@ func (r *Runner) plan(ctx context.Context, v *revision, kind project.Kind) (*pro
 	if f.volumes, err = r.docker.Volumes(ctx); err != nil {
 		return nil, err
 	}
-	if kind == project.Deploy || kind == project.Rollback {
+	if q.Kind == project.Deploy || q.Kind == project.Rollback {
 		w, err := r.look(ctx, false)
 		if err != nil {
 			return nil, err
 		}
-		f.stuck = slices.Collect(maps.Values(w.stuckContainers()))
+		f.stuck = slices.Collect(maps.Values(w.StuckContainers()))
 	}
 	for _, u := range v.uploads {
 		state, err := r.inspectUpload(old, v, u)
 		if err != nil {
 			return nil, err
 		}
-		if r.bringsFiles(old, u) {
+		if r.bringsFiles(old, u) || u.isIn(q.Replacements) {
 			state = uploadOutdated
 		}
 		f.uploads[u.key] = state
@@ -243,8 +244,16 @@ func (r *Runner) plan(ctx context.Context, v *revision, kind project.Kind) (*pro
 	if err != nil {
 		return nil, err
 	}
-	plan.Warnings = slices.Concat(plan.Warnings, r.otherFiles(v, kind), r.registryWarnings(v))
-	plan.Details = slices.Concat(r.deletedFiles(old, v, f), r.movedBases(old, v))
+	plan.Warnings = slices.Concat(plan.Warnings, r.otherFiles(v, q.Kind, q.Replacements), r.registryWarnings(v))
+	for _, u := range v.uploads {
+		if f.uploads[u.key] == uploadOutdated && u.version == 0 && !u.isIn(q.Replacements) {
+			plan.Deletions = append(plan.Deletions, r.deletedFiles(old, v, u)...)
+		}
+	}
+	for _, d := range plan.Deletions {
+		plan.Details = append(plan.Details, describeDeletion(d))
+	}
+	plan.Details = append(plan.Details, r.movedBases(old, v)...)
 	return plan, nil
 }
 
@@ -259,11 +268,11 @@ func (r *Runner) hasData(v *revision, place dataPlace, volumes []docker.Volume) 
 	for _, u := range v.uploads {
 		record := r.uploadRecord(u)
 		if project.Root+"/"+u.path == dir {
-			now, err := fingerprint(r.path(project.Root), v, u, v.isMountPoint)
+			now, err := fingerprint(r.Path(project.Root), v, u, v.isMountPoint)
 			return err != nil || now != record.fingerprint && now != project.Digest(nil)
 		}
 	}
-	entries, _ := os.ReadDir(r.path(dir))
+	entries, _ := os.ReadDir(r.Path(dir))
 	return dir != "" && len(entries) > 0
 }
 

@@ -18,11 +18,13 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
 // switchTo makes a staged revision the active one, and creates its containers. It returns warnings that last.
-func (r *Runner) switchTo(ctx context.Context, a *attempt, log io.Writer) (warnings []string, _ error) {
+func (r *Runner) switchTo(ctx context.Context, a *verdict.Attempt, log io.Writer) (warnings []string, _ error) {
 	// Docker completes a stop that its caller has abandoned, so the next attempt would misjudge that container.
 	ctx, cancel := linger(ctx, project.StopTimeout)
 	defer cancel()
@@ -34,7 +36,7 @@ func (r *Runner) switchTo(ctx context.Context, a *attempt, log io.Writer) (warni
 		return nil, err
 	}
 	old := w.revision
-	if old.id != a.Revision && len(w.containers) > 0 {
+	if old.id != a.Revision && len(w.Containers) > 0 {
 		r.keepLogs(ctx, old)
 	}
 	v, err := r.revision(a.Revision)
@@ -42,6 +44,15 @@ func (r *Runner) switchTo(ctx context.Context, a *attempt, log io.Writer) (warni
 		return nil, err
 	}
 	if err := r.createDirectories(v); err != nil {
+		return nil, err
+	}
+	stuck := w.StuckContainers()
+	if pending := r.store().Pending(); pending != nil { // Many programs exit with an error when they are stopped.
+		maps.DeleteFunc(stuck, func(id, service string) bool {
+			return slices.Contains(pending.Paused, service) && !w.Crashes[id].Repeated
+		})
+	}
+	if err := r.replaceData(ctx, a, old, v, log); err != nil {
 		return nil, err
 	}
 	if warnings, err = r.updateUploads(ctx, old, v); err != nil {
@@ -64,8 +75,8 @@ func (r *Runner) switchTo(ctx context.Context, a *attempt, log io.Writer) (warni
 	if err := r.create(ctx, v, log); err != nil {
 		return nil, err
 	}
-	if u := v.lastUpdate(); u.startsAll(a) {
-		err = r.recreate(ctx, v, w.stuckContainers(), log)
+	if u := v.lastUpdate(); u.StartsAll(a) {
+		err = r.recreate(ctx, v, stuck, log)
 	}
 	return warnings, err
 }
@@ -81,7 +92,7 @@ func (r *Runner) recreate(ctx context.Context, v *revision, stuck map[string]str
 	}
 	var names []string
 	for _, s := range v.services {
-		if slices.ContainsFunc(containersOf(s, containers), func(c docker.Container) bool { return stuck[c.ID] != "" }) {
+		if slices.ContainsFunc(verdict.ContainersOf(s.name, containers), func(c docker.Container) bool { return stuck[c.ID] != "" }) {
 			fmt.Fprintf(log, "Recreating %s with its volumes, because its container has crashed\n", s.name)
 			names = append(names, s.name)
 		}
@@ -98,7 +109,7 @@ func (r *Runner) createDirectories(v *revision) error {
 		if dir == project.TransferGuard {
 			continue
 		}
-		if err := os.MkdirAll(r.path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode
+		if err := os.MkdirAll(r.Path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode
 			return err
 		}
 	}
@@ -146,7 +157,7 @@ func (r *Runner) removeOutdated(ctx context.Context, old, v *revision, log io.Wr
 		return err
 	}
 	plan := planSwitch(old, v, o)
-	if err := r.stop(ctx, old, slices.Concat(plan.containers, detached(old, o.containers))); err != nil {
+	if err := r.stop(ctx, old, slices.Concat(plan.containers, verdict.Detached(old.verdictServices(), o.containers))); err != nil {
 		return err
 	}
 	for i := range plan.containers {
@@ -172,27 +183,32 @@ func (r *Runner) removeOutdated(ctx context.Context, old, v *revision, log io.Wr
 // activate links a revision. If it was not active, the kind of its update decides which migrations run.
 func (r *Runner) activate(old, v *revision) error {
 	if r.revisionOf(active) != v.id {
-		if err := r.remove(v.file("backup")); err != nil {
+		if err := r.Remove(v.file("backup")); err != nil {
 			return err
 		}
 		kept, err := keptMigrations(old, v, r.now())
 		if err != nil {
 			return err
 		}
-		if err := r.writeJSON(v.file(migrationsFile), kept); err != nil {
+		if err := r.WriteJSON(v.file(migrationsFile), kept); err != nil {
 			return err
 		}
 		if old.id != "" && old.lastUpdate().State != projectreport.RollingBack { // A retry can overtake a rollback.
-			if err := r.remove(old.file(updateFile)); err != nil {
+			if err := r.Remove(old.file(updateFile)); err != nil {
+				return err
+			}
+		}
+		if statedir.Exists(r.Local(inheritedFile)) && old.id != "" && old.hasOtherImages(v) {
+			if err := r.Write(r.Volatile(restoredFile), []byte(v.id)); err != nil {
 				return err
 			}
 		}
 		r.retireToken()
-		if err := r.link(r.state(active), v.id); err != nil {
+		if err := r.Link(r.State(active), v.id); err != nil {
 			return err
 		}
 	}
-	return r.remove(v.file(stagedFile))
+	return r.Remove(v.file(stagedFile))
 }
 
 // routineOutput matches Compose's progress, and its advice against the volumes that a clone has received.
@@ -211,7 +227,7 @@ func (r *Runner) create(ctx context.Context, v *revision, log io.Writer, args ..
 		return err
 	}
 	// The value is "max" or absent unless the guest is a container on a host with cgroup v2.
-	memory, _ := strconv.ParseInt(text(r.path("/sys/fs/cgroup/memory.max")), 10, 64)
+	memory, _ := strconv.ParseInt(statedir.Text(r.Path("/sys/fs/cgroup/memory.max")), 10, 64)
 	for _, c := range slices.DeleteFunc(containers, func(c docker.Container) bool { return c.OneOff() }) {
 		if c.HostConfig.RestartPolicy.Name == "always" { // Docker would start it at boot, before its dependencies.
 			if err := r.docker.Update(ctx, c.ID, docker.Update{RestartPolicy: docker.RestartPolicy{Name: "unless-stopped"}}); err != nil {

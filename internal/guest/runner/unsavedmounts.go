@@ -36,7 +36,7 @@ func (r *Runner) UnsavedMounts(dataPaths []string) ([]string, error) {
 func (f files) hasUnsavedFile(source string, dataPaths []string) bool {
 	found, entries := false, 0
 	// Unlike filepath.WalkDir, this walk follows a source that is a symbolic link, as Docker does.
-	_ = fs.WalkDir(os.DirFS(f.root), path.Join(".", source), func(name string, entry fs.DirEntry, err error) error {
+	_ = fs.WalkDir(os.DirFS(f.Root), path.Join(".", source), func(name string, entry fs.DirEntry, err error) error {
 		saved := slices.ContainsFunc(dataPaths, func(dir string) bool { return project.Within("/"+name, dir) })
 		if err != nil || saved {
 			return fs.SkipDir

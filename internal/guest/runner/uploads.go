@@ -19,7 +19,10 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/transfer"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // uploadRecord describes the last copy of an upload. Its file also has the time, which makes each copy distinct.
@@ -31,13 +34,17 @@ type uploadRecord struct {
 const incomplete = "-"
 
 func (f files) uploadRecord(u upload) uploadRecord {
-	record := text(f.state("mounts", u.key))
+	record := statedir.Text(f.State("mounts", u.key))
 	if record == "" {
 		return uploadRecord{fingerprint: project.Digest(nil)}
 	}
 	parts := fields(record, 3)
 	return uploadRecord{parts[0], parts[1]}
 }
+
+// successorFile has the digest of the upload that is about to replace a small mount, so only the backup of that replacement contains it.
+// Whoever restores that backup wants the replaced files back, although the Secret still has that upload.
+func (f files) successorFile(key string) string { return f.State("mounts", key+".next") }
 
 type uploadState int
 
@@ -48,17 +55,19 @@ const (
 	uploadIsData
 )
 
-func (f files) inspectUpload(old, v *revision, u upload) (uploadState, error) {
-	record := f.uploadRecord(u)
+func (r *Runner) inspectUpload(old, v *revision, u upload) (uploadState, error) {
+	record := r.uploadRecord(u)
 	switch {
 	case u.digest == noUpload:
 		return uploadCurrent, nil
-	case record.fingerprint == incomplete || !exists(f.path(project.Root, u.path)):
+	case record.fingerprint == incomplete || !statedir.Exists(r.Path(project.Root, u.path)):
 		return uploadOutdated, nil
 	case record.digest == u.digest:
 		return uploadCurrent, nil
-	case exists(f.transferRecordFile(u.key)): // Only a transfer changes a large mount. otherFiles says so.
+	case statedir.Exists(r.store().RecordFile(u.key)): // Only a transfer changes a large mount. otherFiles says so.
 		return uploadCurrent, nil
+	case statedir.Text(r.successorFile(u.key)) == u.digest && r.store().Pending() == nil:
+		return uploadIsData, nil
 	}
 	// The files are no data if there are none, or if they come from an upload, even from that of another mount.
 	harmless := []string{project.Digest(nil), record.fingerprint}
@@ -71,7 +80,7 @@ func (f files) inspectUpload(old, v *revision, u upload) (uploadState, error) {
 			harmless = append(harmless, sum)
 		}
 	}
-	if matches, err := f.hasFingerprint(old, v, u, harmless); err != nil || !matches {
+	if matches, err := r.hasFingerprint(old, v, u, harmless); err != nil || !matches {
 		return uploadIsData, err
 	}
 	return uploadOutdated, nil
@@ -80,7 +89,7 @@ func (f files) inspectUpload(old, v *revision, u upload) (uploadState, error) {
 // hasFingerprint reports whether the guest's copy of an upload has one of some fingerprints, with or without its mount points.
 func (f files) hasFingerprint(old, v *revision, u upload, wanted []string) (bool, error) {
 	for _, ignore := range []func(entry) bool{nil, old.isMountPoint} {
-		now, err := fingerprint(f.path(project.Root), v, u, ignore)
+		now, err := fingerprint(f.Path(project.Root), v, u, ignore)
 		if err != nil || slices.Contains(wanted, now) {
 			return err == nil, err
 		}
@@ -91,41 +100,38 @@ func (f files) hasFingerprint(old, v *revision, u upload, wanted []string) (bool
 // isMountPoint reports whether a file is empty and was not uploaded. Docker creates such a file to mount another on it.
 // It is neither compared nor deleted.
 func (v *revision) isMountPoint(e entry) bool {
-	return e.Mode().IsRegular() && e.Size() == 0 && !exists(v.file("files/"+e.path))
+	return e.Mode().IsRegular() && e.Size() == 0 && !statedir.Exists(v.file("files/"+e.path))
 }
 
-// dataWarning explains why an upload is not used.
-func (v *revision) dataWarning(u upload) string {
-	remedy := "remove that path in the guest"
-	var inner []string
-	for _, other := range v.uploads {
-		if other.path != u.path && project.Within(other.path, u.path) {
-			inner = append(inner, path.Join(project.Root, other.path))
-		}
-	}
-	if len(inner) > 0 {
-		remedy = "remove its files in the guest except for " + strings.Join(inner, ", ")
-	}
-	return path.Join(project.Root, u.path) + " has changed in the guest, so it is kept as data, and your copy is not used. " +
-		"To use your copy, " + remedy + ", and deploy again. To prevent such changes, mount it with :ro."
+// dataWarning explains why the upload to a path below project.Root is not used.
+func dataWarning(below string) string {
+	name := project.MountName(below)
+	return name + " has changed in the guest, so it is kept as data, and your copy is not used. To discard that data, deploy with " +
+		"--replace-data " + printable.ShellQuote(name) + ". To prevent such changes, mount it with :ro."
 }
 
-// deletedFiles counts the files that each outdated upload loses, because a checkout can lack files that Git ignores.
-func (f files) deletedFiles(old, v *revision, known facts) (details []string) {
-	for _, u := range v.uploads {
-		if known.uploads[u.key] != uploadOutdated || u.version > 0 {
+// maxDeletedNames limits the bytes of the names in a project.Deletion, so that the plan fits into an answer.
+const maxDeletedNames = 128 << 10
+
+// deletedFiles returns what an outdated upload loses, if anything. A checkout can lack files that Git ignores.
+func (f files) deletedFiles(old, v *revision, u upload) []project.Deletion {
+	d, size := project.Deletion{Mount: u.path}, 0
+	present, _ := entries(f.Path(project.Root), v, u) // inspectUpload has read them.
+	for _, e := range present {
+		next, absent := os.Lstat(v.file("files/" + e.path))
+		if e.IsDir() || old.isMountPoint(e) || absent == nil && !next.IsDir() {
 			continue
 		}
-		present, _ := entries(f.path(project.Root), v, u) // inspectUpload has read them.
-		deleted := slices.DeleteFunc(present, func(e entry) bool {
-			_, absent := os.Lstat(v.file("files/" + e.path))
-			return absent == nil || e.IsDir() || old.isMountPoint(e)
-		})
-		if len(deleted) > 0 {
-			details = append(details, fmt.Sprintf("%d of the files in %s will be deleted, because your copy lacks them. To keep them, use --skip-mount.", len(deleted), u.path))
+		d.Count++
+		name, _ := filepath.Rel(u.path, e.path) // The entry is in the upload.
+		if size += len(name); size <= maxDeletedNames {
+			d.Names = append(d.Names, []byte(name))
 		}
 	}
-	return details
+	if d.Count == 0 {
+		return nil
+	}
+	return []project.Deletion{d}
 }
 
 // entry is a file, a link or a directory of an upload.
@@ -193,7 +199,7 @@ func fingerprint(base string, v *revision, u upload, ignore func(entry) bool) (s
 func (r *Runner) updateUploads(ctx context.Context, old, v *revision) (warnings []string, _ error) {
 	for _, u := range v.uploads {
 		dir := path.Join(project.Root, u.path)
-		if u.digest == noUpload && u.version == 0 && !exists(r.path(dir)) {
+		if u.digest == noUpload && u.version == 0 && !statedir.Exists(r.Path(dir)) {
 			if err := r.createMount(v, u); err != nil {
 				return nil, err
 			}
@@ -211,10 +217,10 @@ func (r *Runner) updateUploads(ctx context.Context, old, v *revision) (warnings 
 			return nil, fmt.Errorf("%s cannot be updated: %w", dir, err)
 		}
 		if state == uploadIsData {
-			warnings = append(warnings, v.dataWarning(u))
+			warnings = append(warnings, dataWarning(u.path))
 		}
 	}
-	if kept, _ := os.ReadDir(r.path(project.Root, asideDir)); len(kept) > 0 {
+	if kept, _ := os.ReadDir(r.Path(project.Root, asideDir)); len(kept) > 0 {
 		warnings = append(warnings, fmt.Sprintf("%s/%s has the files that an interrupted update has moved aside. "+
 			"Remove it if you do not need them.", project.Root, asideDir))
 	}
@@ -223,26 +229,14 @@ func (r *Runner) updateUploads(ctx context.Context, old, v *revision) (warnings 
 
 // createMount creates the empty directory of a mount without an upload. A skipped one gets its mode and its owner.
 func (r *Runner) createMount(v *revision, u upload) error {
-	if err := r.forgetTransfer(u); err != nil {
+	if err := r.store().Forget(u.key); err != nil {
 		return err
 	}
 	top := project.Placeholder{Mode: fs.ModeDir | 0o755} // Docker would create it with this mode.
 	if i := slices.IndexFunc(v.transfers.Placeholders, func(p project.Placeholder) bool { return p.Path == u.path }); i >= 0 {
 		top = v.transfers.Placeholders[i]
 	}
-	d := &destination{dir: r.path(project.Root, u.path)}
-	if err := os.MkdirAll(d.dir, 0o755); err != nil { //nolint:gosec // as above
-		return err
-	}
-	return d.setAttributes(&copiedFile{File: filetree.File{Mode: top.Mode, UID: top.UID, GID: top.GID, ModTime: r.now().UnixNano()}, Action: adjustFile})
-}
-
-// forgetTransfer lets a large mount that the user has removed become a small one.
-func (f files) forgetTransfer(u upload) error {
-	if !exists(f.transferRecordFile(u.key)) {
-		return nil
-	}
-	return errors.Join(f.discardSpool(u.key), f.remove(f.transferIndexFile(u.key)), f.remove(f.transferRecordFile(u.key)))
+	return transfer.CreateDirectory(r.Path(project.Root, u.path), filetree.File{Mode: top.Mode, UID: top.UID, GID: top.GID, ModTime: r.now().UnixNano()})
 }
 
 func (r *Runner) stopWriters(ctx context.Context, old, v *revision, dir string) error {
@@ -262,7 +256,7 @@ const (
 // replaceUpload first copies the upload, so that a full disk changes nothing. It then moves the old files aside,
 // and the new ones into place. It deletes the old files only if a comparison has shown that they are no data.
 func (r *Runner) replaceUpload(old, v *revision, u upload) error {
-	root, err := os.OpenRoot(r.path(project.Root)) // A service may have made links that lead elsewhere.
+	root, err := os.OpenRoot(r.Path(project.Root)) // A service may have made links that lead elsewhere.
 	if err != nil {
 		return err
 	}
@@ -283,11 +277,8 @@ func (r *Runner) replaceUpload(old, v *revision, u upload) error {
 			return err
 		}
 	}
-	if err := r.forgetTransfer(u); err != nil {
-		return err
-	}
 	aside, compared := asideDir+"/"+rand.Text(), r.uploadRecord(u).fingerprint != incomplete
-	if err := r.write(r.state("mounts", u.key), fmt.Appendln(nil, u.digest, incomplete)); err != nil {
+	if err := r.markIncomplete(u.key, u.digest); err != nil {
 		return err
 	}
 	if err := r.moveAside(root, old, v, u, aside); err != nil {
@@ -303,16 +294,24 @@ func (r *Runner) replaceUpload(old, v *revision, u upload) error {
 			return err
 		}
 	}
-	if err := syncAll(root.Name()); err != nil {
+	if err := statedir.SyncAll(root.Name()); err != nil {
 		return err
 	}
-	if err := r.write(r.state("mounts", u.key), fmt.Appendln(nil, u.digest, wanted, r.now().UnixNano())); err != nil {
+	if err := r.Write(r.State("mounts", u.key), fmt.Appendln(nil, u.digest, wanted, r.now().UnixNano())); err != nil {
 		return err
 	}
 	if !compared {
 		return root.RemoveAll(incomingDir)
 	}
 	return errors.Join(root.RemoveAll(incomingDir), root.RemoveAll(aside))
+}
+
+// markIncomplete records that a mount is a small one, whose files the next switch must replace.
+func (r *Runner) markIncomplete(key, digest string) error {
+	if err := errors.Join(r.store().Forget(key), r.Remove(r.successorFile(key))); err != nil {
+		return err
+	}
+	return r.Write(r.State("mounts", key), fmt.Appendln(nil, digest, incomplete))
 }
 
 // moveAside leaves only the directories that the new upload has, or that a service has created.
@@ -329,7 +328,7 @@ func (r *Runner) moveAside(root *os.Root, old, v *revision, u upload, aside stri
 			err = r.move(root, e.path, aside+"/"+e.path)
 		case absent == nil && !next.IsDir():
 			err = r.move(root, e.path, aside+"/"+e.path+"/"+rand.Text())
-		case absent != nil && old.id != "" && exists(old.file("files/"+e.path)):
+		case absent != nil && old.id != "" && statedir.Exists(old.file("files/"+e.path)):
 			_ = root.Remove(e.path) // It fails if the directory contains another upload.
 		}
 		if err != nil {
@@ -340,7 +339,7 @@ func (r *Runner) moveAside(root *os.Root, old, v *revision, u upload, aside stri
 }
 
 func (f files) move(root *os.Root, from, to string) error {
-	if err := f.beforeWrite(); err != nil {
+	if err := f.BeforeWrite(); err != nil {
 		return err
 	}
 	if err := root.MkdirAll(path.Dir(to), 0o755); err != nil {

@@ -22,6 +22,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/guest/statedir"
+	"socialweb.computer/infra-apiserver/internal/guest/verdict"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
@@ -35,9 +37,9 @@ func watchedApplication(t *testing.T) *pluginModel {
 
 func TestAWeekOfNights(t *testing.T) {
 	p := watchedApplication(t)
-	before, _ := filepath.Glob(p.state("*"))
+	before, _ := filepath.Glob(p.State("*"))
 	p.night(rollout.Unchanged)
-	after, _ := filepath.Glob(p.state("*"))
+	after, _ := filepath.Glob(p.State("*"))
 	require.Equal(t, before, after)
 	require.Zero(t, len(p.history)+p.backups)
 
@@ -275,18 +277,18 @@ func TestProbeTellsErrorsFromAnswers(t *testing.T) {
 		w.WriteHeader(status)
 	}))
 	port := server.Listener.Addr().(*net.TCPAddr).Port
-	for host, want := range map[string]answer{"200": serves, "401": serves, "502": listens} {
+	for host, want := range map[string]verdict.Answer{"200": verdict.Serves, "401": verdict.Serves, "502": verdict.Listens} {
 		require.Equal(t, want, probeRoute(t.Context(), project.Route{Host: host, Port: port}).Answer)
 	}
 	server.Close()
-	require.Equal(t, closes, probeRoute(t.Context(), project.Route{Port: port}).Answer)
+	require.Equal(t, verdict.Closes, probeRoute(t.Context(), project.Route{Port: port}).Answer)
 }
 
 // The backup is from before the rollback, so it has no record of it.
 func TestRestoreOfTheNamedBackupDoesNotBringTheUpdateBack(t *testing.T) {
 	p, backup := watchedApplication(t), t.TempDir()
 	p.publish("app:1", "migrate", fails)
-	take := sync.OnceFunc(func() { require.NoError(t, os.CopyFS(backup, os.DirFS(p.path("/srv")))) })
+	take := sync.OnceFunc(func() { require.NoError(t, os.CopyFS(backup, os.DirFS(p.Path("/srv")))) })
 	p.before = func() {
 		if p.rollout.State == rollout.BackingUp {
 			take()
@@ -294,8 +296,8 @@ func TestRestoreOfTheNamedBackupDoesNotBringTheUpdateBack(t *testing.T) {
 	}
 	p.night(rollout.RolledBack)
 	p.move()
-	require.NoError(t, os.RemoveAll(p.path("/srv")))
-	require.NoError(t, os.CopyFS(p.path("/srv"), os.DirFS(backup)))
+	require.NoError(t, os.RemoveAll(p.Path("/srv")))
+	require.NoError(t, os.CopyFS(p.Path("/srv"), os.DirFS(backup)))
 	p.settle()
 	require.Contains(t, p.night(rollout.Unchanged), "--retry")
 }
@@ -317,14 +319,14 @@ func TestServiceWaitsForTheDatabaseOfAFinishedMigration(t *testing.T) {
 	require.True(t, p.container("web").State.StartedAt.After(p.container("db").State.StartedAt))
 	args, _, err := p.ComposeCommand(t.Context(), []string{"start", "web"}, io.Discard)
 	require.NoError(t, err)
-	require.Contains(t, text(args[7]), `"web":{"depends_on":{"db":{"condition":"service_healthy"`)
+	require.Contains(t, statedir.Text(args[7]), `"web":{"depends_on":{"db":{"condition":"service_healthy"`)
 }
 
 func TestRollbackHasSpaceAlthoughTheUpdateFillsTheDisk(t *testing.T) {
 	p := watchedApplication(t)
 	p.publish("app:1", "web", exitsAtOnce)
 	reserved := map[rollout.State]bool{}
-	p.before = func() { reserved[p.rollout.State] = exists(p.local("reserve")) }
+	p.before = func() { reserved[p.rollout.State] = statedir.Exists(p.Local("reserve")) }
 	p.night(rollout.RolledBack)
 	require.True(t, reserved[rollout.Starting])
 	require.False(t, reserved[rollout.Reverting])
@@ -366,9 +368,9 @@ func TestWarningsLastWhileTheGuestWaitsForItsSecret(t *testing.T) {
 
 func TestPortsAreProbedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, began := &Runner{probe: func(context.Context, project.Route) routeAnswer {
+		r, began := &Runner{probe: func(context.Context, project.Route) verdict.RouteAnswer {
 			time.Sleep(probeTimeout)
-			return routeAnswer{Answer: listens}
+			return verdict.RouteAnswer{Answer: verdict.Listens}
 		}}, time.Now()
 		require.Len(t, r.probeAll(t.Context(), []project.Route{{Port: 80}, {Port: 81}}), 2)
 		require.Equal(t, probeTimeout, time.Since(began))

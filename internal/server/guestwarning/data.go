@@ -63,13 +63,9 @@ func unsaved(c *socialweb.ComputeContract) string {
 	return ", so changes since " + c.Status.Data.Backups[0].Time.UTC().Format(time.RFC3339) + " are not backed up"
 }
 
-// hookDuty returns a clause that says what a hook must do so that a move loses no write.
-func hookDuty(c *socialweb.ComputeContract) string {
-	if c.Status.Data == nil || !c.Status.Data.HasHook {
-		return "; only a Compose project and the systemd units that data.prepare has started are shut down, so other programs lose what they keep only in memory"
-	}
-	return "; if /etc/infra/before-backup writes a dump, it must first stop the writers when INFRA_BACKUP is final, or later writes are lost"
-}
+// shutdownLimits says which writes a move can lose. It names the hook even if no backup has seen one, because a hook may be newer.
+const shutdownLimits = "; only a Compose project and the systemd units that data.prepare has started are shut down, so other programs lose what they keep " +
+	"only in memory, and an /etc/infra/before-backup that writes a dump must first stop the writers when INFRA_BACKUP is final"
 
 // missingPaths returns a clause that names the declared paths which a guest lacks, or "" if the guest
 // reports none. Such a path is often mistyped, so the intended directory has no backup.
@@ -100,7 +96,7 @@ func (w Warner) contractDataFate(ctx context.Context, old, updated *deployment, 
 	case from != "":
 		return fmt.Sprintf("the new guest starts from backup %s, without later changes", from)
 	}
-	return "the directories in data.paths move to the new guest" + missingPaths(c) + hookDuty(c)
+	return "the directories in data.paths move to the new guest" + missingPaths(c) + shutdownLimits
 }
 
 // restores reports whether a write replaces the guest of a requested contract by changing

@@ -4,16 +4,16 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"path"
+	"strings"
 )
 
 var (
-	errNoArchive  = errors.New("it is no tar archive, with or without gzip")
+	errNoArchive  = errors.New("it is no tar archive, whether plain or compressed with gzip, Zstandard or bzip2")
 	errIncomplete = errors.New("the archive is incomplete")
 )
 
@@ -24,9 +24,11 @@ const endMarkerSize = 1024
 type Archive struct {
 	// Files lists the entries that were read, and the directories that they imply.
 	Files []File
-	// HasTop is true if the archive has an entry for its top directory.
-	HasTop bool
+	// HasTop is true if the archive has an entry for its top directory. Absolute is true if a name began with a slash, which is removed.
+	HasTop, Absolute bool
 
+	// dir is the directory of the archive that becomes the top.
+	dir     string
 	input   *countingReader
 	entries *tar.Reader
 	// next is the entry to read, or nil at the end.
@@ -46,20 +48,15 @@ func (r *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// OpenArchive reads the first header of a tar archive, which may be compressed with gzip.
-func OpenArchive(r io.Reader) (*Archive, error) {
-	buffered := bufio.NewReaderSize(r, bufferSize)
-	a := &Archive{input: &countingReader{from: buffered}, positions: map[string]int{}}
-	magic, err := buffered.Peek(2)
-	if errors.Is(err, io.EOF) {
-		return nil, errors.New("it is empty")
-	}
-	if string(magic) == "\x1f\x8b" {
-		a.input.from, err = gzip.NewReader(buffered)
-	}
+// OpenArchive reads the first header of a tar archive, which may be compressed. The tree is what the archive has in
+// a directory, which is Top for all of it.
+func OpenArchive(r io.Reader, dir string) (*Archive, error) {
+	input := bufio.NewReaderSize(r, bufferSize)
+	plain, err := decompress(input)
 	if err != nil {
 		return nil, err
 	}
+	a := &Archive{dir: CleanName(dir), input: &countingReader{from: padded{plain: plain, compressed: input}}, positions: map[string]int{}}
 	a.entries = tar.NewReader(a.input)
 	if a.advance() != nil {
 		return nil, errNoArchive
@@ -83,7 +80,7 @@ func (a *Archive) advance() (err error) {
 	case a.input.count-before < endMarkerSize:
 		return errIncomplete
 	}
-	_, err = io.Copy(zerosOnly{}, a.input) // This also verifies the checksum of gzip.
+	_, err = io.Copy(zerosOnly{}, a.input) // This also verifies the checksum of a compressed archive.
 	return err
 }
 
@@ -97,7 +94,7 @@ func (zerosOnly) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Read fills Files, and calls a function for each file that has content. If a path is repeated, its last content counts.
+// Read fills Files, and calls a function for each file that has content, which may add to the file. If a path is repeated, its last content counts.
 func (a *Archive) Read(visit func(*File, io.Reader) error) error {
 	for a.next != nil {
 		err := a.readEntry(visit)
@@ -111,12 +108,51 @@ func (a *Archive) Read(visit func(*File, io.Reader) error) error {
 			return err
 		}
 	}
+	if len(a.Files) == 0 && a.dir != Top {
+		return fmt.Errorf("it has no directory %q", a.dir)
+	}
 	return Check(a.Files)
+}
+
+// CleanName returns the name of an entry relative to the top of its archive.
+func CleanName(name string) string { return path.Clean(strings.TrimLeft(name, "/")) }
+
+// below returns the path of an entry in the tree, and false if the entry is outside of the selected directory.
+func (a *Archive) below(name string) (string, bool) {
+	switch name = CleanName(name); {
+	case a.dir == Top:
+		return name, true
+	case name == a.dir:
+		return Top, true
+	}
+	return strings.CutPrefix(name, a.dir+"/")
+}
+
+// appleDoubleMagic begins the file in which the tar of macOS stores the extended attributes of another one.
+const appleDoubleMagic = "\x00\x05\x16\x07"
+
+// content returns the content of the present entry, or nil if macOS has added that entry.
+func (a *Archive) content(name string) io.Reader {
+	switch base := path.Base(name); {
+	case base == ".DS_Store":
+		return nil
+	case !strings.HasPrefix(base, "._"):
+		return a.entries
+	}
+	content := bufio.NewReader(a.entries)
+	if start, _ := content.Peek(len(appleDoubleMagic)); string(start) == appleDoubleMagic { // The next read repeats an error.
+		return nil
+	}
+	return content
 }
 
 func (a *Archive) readEntry(visit func(*File, io.Reader) error) error {
 	h := a.next
-	f := File{Path: path.Clean(h.Name), Mode: h.FileInfo().Mode() & modeBits &^ fs.ModeType, UID: h.Uid, GID: h.Gid, ModTime: h.ModTime.UnixNano()}
+	name, selected := a.below(h.Name)
+	if !selected {
+		return nil
+	}
+	f := File{Path: name, Mode: h.FileInfo().Mode() & modeBits &^ fs.ModeType, UID: h.Uid, GID: h.Gid, ModTime: h.ModTime.UnixNano()}
 	switch h.Typeflag {
 	case tar.TypeDir:
 		f.Mode |= fs.ModeDir
@@ -124,7 +160,9 @@ func (a *Archive) readEntry(visit func(*File, io.Reader) error) error {
 		f.Mode |= fs.ModeSymlink
 		f.Link = h.Linkname
 	case tar.TypeLink:
-		f.HardLink = path.Clean(h.Linkname)
+		if f.HardLink, selected = a.below(h.Linkname); !selected {
+			return fmt.Errorf("the entry %q is a hard link to %q, which is outside of %q", h.Name, h.Linkname, a.dir)
+		}
 	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
 		f.Size = h.Size
 	case tar.TypeFifo, tar.TypeChar, tar.TypeBlock, tar.TypeXGlobalHeader:
@@ -132,18 +170,29 @@ func (a *Archive) readEntry(visit func(*File, io.Reader) error) error {
 	default:
 		return fmt.Errorf("the entry %q has the unknown type %q", h.Name, h.Typeflag)
 	}
-	if !isInside(f.Path) || f.Path == Top && !f.Mode.IsDir() {
+	if !isInside(f.Path) {
 		return fmt.Errorf("the entry %q is outside of the archive's directory", h.Name)
+	}
+	if f.Path == Top && !f.Mode.IsDir() {
+		return fmt.Errorf("the entry %q is no directory", h.Name)
 	}
 	if f.HardLink == f.Path { // GNU tar stores a repeated argument in this way.
 		return nil
 	}
-	a.HasTop = a.HasTop || f.Path == Top
-	a.add(f)
-	if !f.HasContent() {
-		return nil
+	f.applyArchivedACL(h.PAXRecords)
+	if f.HasContent() {
+		content := a.content(f.Path)
+		if content == nil {
+			return nil
+		}
+		if err := visit(&f, content); err != nil {
+			return err
+		}
 	}
-	return visit(&f, a.entries)
+	a.HasTop = a.HasTop || f.Path == Top
+	a.Absolute = a.Absolute || path.IsAbs(h.Name)
+	a.add(f)
+	return nil
 }
 
 // add gives the directories that have no entry the owner of their first file.

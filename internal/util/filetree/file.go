@@ -29,6 +29,10 @@ type File struct {
 	Link, HardLink string
 	// Digest is the result of Hash, or empty if nobody has read the file.
 	Digest string
+	// Holes is how many bytes of Size need no space on a disk. ACL is true if the file has an access control list, which a tree
+	// does not keep. Walk sets neither: see Examine.
+	Holes int64
+	ACL   bool
 }
 
 // HasContent reports whether a file is the first name of a regular file.
@@ -41,11 +45,10 @@ func (f *File) LooksLike(other *File) bool {
 
 // DiskSize estimates the bytes that a file occupies.
 func (f *File) DiskSize() int64 {
-	const blockSize = 4096
 	if f.HardLink != "" {
 		return 0
 	}
-	return (f.Size/blockSize + 1) * blockSize
+	return ((f.Size-f.Holes)/blockSize + 1) * blockSize
 }
 
 // Check returns an error unless the files can be created in order without leaving their tree.

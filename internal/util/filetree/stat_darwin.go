@@ -14,3 +14,6 @@ func addSystemFields(f *File, info fs.FileInfo) inode {
 	}
 	return inode{uint64(stat.Dev), stat.Ino}
 }
+
+// readACL does nothing, because the lists of macOS name users that no guest has, and do not change the mode.
+func readACL(string, *File) {}

@@ -17,3 +17,7 @@ func addSystemFields(f *File, info fs.FileInfo) inode {
 	}
 	return inode{}
 }
+
+func countHoles(string, int64) int64 { return 0 }
+
+func readACL(string, *File) {}

@@ -87,6 +87,19 @@ func (w *walker) describe(name, local string, info fs.FileInfo) (File, error) {
 	return f, nil
 }
 
+// minSparseSize is the size below which the holes of a file do not matter.
+const minSparseSize = 1 << 20
+
+// Examine adds the holes and the ACL to a file that Walk has visited.
+func Examine(local string, f *File) {
+	if f.Mode.Type() != fs.ModeSymlink {
+		readACL(local, f)
+	}
+	if f.HasContent() && f.Size >= minSparseSize {
+		f.Holes = countHoles(local, f.Size)
+	}
+}
+
 // Stat returns the mode, the owner, the size and the times of a file. It follows symbolic links.
 func Stat(local string) (File, error) {
 	info, err := os.Stat(local)

@@ -1,6 +1,6 @@
 //go:build linux
 
-package runner
+package verdict
 
 import (
 	"cmp"
@@ -47,7 +47,7 @@ func TestVerdict(t *testing.T) {
 		{"a migration fails", script{0: "migrate starts", 30: "migrate exits"}, 0, "fails after 30s: MigrationFailed"},
 		{"a changed service exits, and has no restart policy", script{5: "web exits"}, 0, "fails after 5s: Exited"},
 		{"a service keeps restarting, and has nothing to wait for", every(1, 1, "web crashes"), 0, "fails after 10s: Restarting"},
-		{"a service still restarts after the start", every(1, 1, "web crashes").after("api starts"), 0, "fails after 1m0s: Restarting"},
+		{"a service still restarts after the start", every(1, 1, "web crashes").after("api starts, api healthy"), 0, "fails after 1m0s: Restarting"},
 		{"a service crashes during the start", script{30: "web crashes"}, 0, "passes after 2m30s"},
 		{"a changed service crashes after the start", script{90: "web crashes"}, 0, "fails after 1m30s: Crashed"},
 		{"an unchanged service crashes once", script{90: "side crashes"}, 0, "passes after 3m30s"},
@@ -71,8 +71,10 @@ func TestVerdict(t *testing.T) {
 		{"a route fails for a while", script{30: "route 500", 100: "route 200"}, 0, "passes after 2m0s"},
 
 		{"a service crashes while another one migrates", script{0: "web unhealthy, api starts", 200: "api crashes", 300: "web healthy"}, 0, "passes after 7m0s"},
-		{"a service is unhealthy because its dependency crashes", every(1, 1, "web crashes").after("api starts, api unhealthy"), 0, "fails after 1m0s: Restarting"},
-		{"a proxy answers 502 because its service crashes", every(1, 1, "api crashes").after("api starts, route 502"), 0, "fails after 1m0s: Restarting"},
+		{"a service crashes beside one that is unhealthy", every(1, 1, "web crashes").after("api starts, api unhealthy"), 0, "fails after 15m0s: Restarting"},
+		{"a service crashes beside one without a health check", every(1, 1, "web crashes").after("api starts"), 0, "fails after 15m59s: Restarting"},
+		{"a service crashes behind a changed proxy", every(1, 1, "api crashes").after("api starts, route 502"), 0, "fails after 15m59s: Restarting"},
+		{"a service crashes after everything has worked", script{0: "api starts", 90: "web crashes"}, 0, "fails after 1m30s: Crashed"},
 	} {
 		t.Run(row.happens, func(t *testing.T) {
 			require.Equal(t, row.result, newWatch(row.typed).play(row.script))
@@ -80,82 +82,89 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
+func TestExitOfAnUnchangedServiceIsNoFailureBeforeItsEvent(t *testing.T) {
+	t.Parallel()
+	m := newWatch(0)
+	m.Phase, m.Now = PhaseDone, m.Now.Add(90*time.Second)
+	m.apply("side", "exits")
+	m.Timeline = Timeline{Revision: m.RevisionID, Services: map[string]progress{"side": {PassedAt: m.CreatedAt}}}
+	m.ExtendTimeline([]RouteAnswer{m.route})
+	require.Equal(t, Starting, Decide(&m.World, &m.Attempt).State)
+}
+
 // watchModel is an update without files and without Docker.
 type watchModel struct {
-	world
-	attempt
-	route routeAnswer
+	World
+	Attempt
+	route RouteAnswer
 	exits []docker.Event
 }
 
 func newWatch(typed time.Duration) *watchModel {
 	now := time.Unix(1e9, 0)
-	m := &watchModel{route: answerWith(project.Route{Port: 80}, 200)}
-	m.world = world{revision: &revision{id: "new"}, now: now, migrations: migrations{}, update: update{
-		State: projectreport.Watching, Watch: cmp.Or(typed, project.DefaultWatch), StartTimeout: typed, Unchanged: []string{"side"}, Answers: []routeAnswer{m.route},
+	m := &watchModel{route: AnswerWith(project.Route{Port: 80}, 200)}
+	m.World = World{RevisionID: "new", Now: now, Migrations: Migrations{}, Update: Update{
+		State: projectreport.Watching, Watch: cmp.Or(typed, project.DefaultWatch), StartTimeout: typed, Unchanged: []string{"side"}, Answers: []RouteAnswer{m.route},
 	}}
-	m.attempt = attempt{Phase: phaseStarting, Trigger: byDeploy, CreatedAt: now, ProgressAt: now}
+	m.Attempt = Attempt{Phase: PhaseStarting, Trigger: byDeploy, CreatedAt: now, ProgressAt: now}
 	m.apply("side", "starts")
 	m.Started = nil
 	m.apply("web", "starts")
-	m.service("web").attributes = map[string]any{"ports": []any{map[string]any{"published": "80"}}}
+	m.service("web").Ports = []string{"80"}
 	return m
 }
 
 func (m *watchModel) play(s script) string {
 	for second := range 3600 {
-		m.now, m.exits = m.CreatedAt.Add(time.Duration(second)*time.Second), nil
+		m.Now, m.exits = m.CreatedAt.Add(time.Duration(second)*time.Second), nil
 		for event := range strings.SplitSeq(s[second], ", ") {
 			subject, action, _ := strings.Cut(event, " ")
 			m.apply(subject, action)
 		}
-		m.migrations = updateMigrations(m.revision, m.migrations, m.containers, false, m.now)
-		m.extendTimeline([]routeAnswer{m.route})
-		m.noteCrashes(&m.attempt, m.exits)
-		switch v := decide(&m.world, &m.attempt); {
-		case v.state == revisionFailed:
-			return fmt.Sprintf("fails after %s: %s", m.now.Sub(m.CreatedAt), v.problems[0].Cause)
-		case v.state == revisionWorking && m.update.isPassedBy(v):
-			return fmt.Sprint("passes after ", m.now.Sub(m.CreatedAt))
+		m.Migrations = UpdateMigrations(m.Services, m.Migrations, m.Containers, false, m.Now)
+		m.ExtendTimeline([]RouteAnswer{m.route})
+		m.NoteCrashes(&m.Attempt, m.exits)
+		switch v := Decide(&m.World, &m.Attempt); {
+		case v.State == Failed:
+			return fmt.Sprintf("fails after %s: %s", m.Now.Sub(m.CreatedAt), v.Problems[0].Cause)
+		case v.State == Working && m.Update.IsPassedBy(v):
+			return fmt.Sprint("passes after ", m.Now.Sub(m.CreatedAt))
 		}
 	}
 	return "never ends"
 }
 
-func (m *watchModel) apply(subject, action string) {
+func (m *watchModel) apply(name, action string) {
 	switch status, _ := strconv.Atoi(action); {
 	case status > 0:
-		m.route = answerWith(m.route.Route, status)
-	case subject == "route":
-		m.route = routeAnswer{Route: m.route.Route, Answer: closes}
+		m.route = AnswerWith(m.route.Route, status)
+	case name == "route":
+		m.route = RouteAnswer{Route: m.route.Route, Answer: Closes}
 	case action == "starts":
-		s := &service{name: subject, replicas: 1, migration: subject == "migrate"}
-		if subject == "api" {
-			s.DependsOn = map[string]dependency{"web": {}}
-		}
-		c := docker.Container{ID: subject}
-		c.Config.Labels = map[string]string{docker.LabelService: subject}
-		m.services, m.containers, m.Started = append(m.services, s), append(m.containers, c), append(m.Started, subject)
+		s := &Service{Name: name, Replicas: 1, Migration: name == "migrate"}
+		c := docker.Container{ID: name}
+		c.Config.Labels = map[string]string{docker.LabelService: name}
+		m.Services, m.Containers, m.Started = append(m.Services, s), append(m.Containers, c), append(m.Started, name)
 	}
-	for i := range m.containers {
-		if m.containers[i].ID == subject {
-			m.change(&m.containers[i], action)
+	for i := range m.Containers {
+		if m.Containers[i].ID == name {
+			m.change(&m.Containers[i], action)
 		}
 	}
 }
 
 func (m *watchModel) change(c *docker.Container, action string) {
-	exit := docker.Event{Action: docker.EventDie, TimeNano: m.now.UnixNano()}
+	exit := docker.Event{Action: docker.EventDie, TimeNano: m.Now.UnixNano()}
 	exit.Actor.ID, exit.Actor.Attributes = c.ID, map[string]string{"exitCode": "1"}
 	switch action {
 	case "starts":
-		c.State.Status, c.State.StartedAt = docker.Running, m.now
+		c.State.Status, c.State.StartedAt = docker.Running, m.Now
 	case "exits":
 		c.State.Status, c.State.ExitCode = docker.Exited, 1
 		m.exits = append(m.exits, exit)
 	case "crashes":
 		c.RestartCount++
-		c.State.StartedAt = m.now
+		c.State.StartedAt = m.Now
 		m.exits = append(m.exits, exit)
 	default:
 		c.State.Health.Status = action

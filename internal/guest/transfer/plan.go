@@ -1,6 +1,6 @@
 //go:build linux
 
-package runner
+package transfer
 
 import (
 	"cmp"
@@ -31,25 +31,32 @@ type spooledContent struct {
 	current bool
 }
 
-// transferPlan turns the files of an index into those of a list.
-type transferPlan struct {
+// plan turns the files of an index into those of a list.
+type plan struct {
 	project.Difference
 	// entries has the list, followed by what only the index has.
 	entries []copiedFile
+	// listed is the length of the list.
+	listed int
 }
 
-// planTransfer compares a list that has passed filetree.Check with an index and the spool. It does no I/O.
-func planTransfer(index []copiedFile, listed []filetree.File, spool map[string]spooledContent, deletes bool) *transferPlan {
-	p := &transferPlan{entries: make([]copiedFile, len(listed))}
+// newPlan compares a list that has passed filetree.Check with an index and the spool. It does no I/O.
+func newPlan(index []copiedFile, listed []filetree.File, spool map[string]spooledContent, deletes bool) *plan {
+	p := &plan{entries: make([]copiedFile, len(listed)), listed: len(listed)}
 	for i := range listed {
 		p.entries[i].File = listed[i]
 	}
 	before, after := byPath(index), byPath(p.entries)
+	sources := directoriesByPath(listed)
 	unlisted := p.planUnlisted(index, after, deletes)
 	partial := p.Unlisted > 0 && !deletes
 	for i := range p.entries {
 		e := &p.entries[i]
 		old := before[e.Path]
+		if old != nil && losesFile(old, e) && !deletes {
+			*e = *old
+			continue
+		}
 		if old != nil && old.Mode.Type() != e.Mode.Type() {
 			old = nil
 		}
@@ -66,7 +73,9 @@ func planTransfer(index []copiedFile, listed []filetree.File, spool map[string]s
 			e.Action = createFile
 		}
 		if old != nil {
-			e.planAccess(old, partial)
+			p.planAccess(e, old, partial)
+		} else if parent := after[path.Dir(e.Path)]; parent != e {
+			e.inheritOwner(parent, sources[parent.Path])
 		}
 		if e.Action != keepFile {
 			p.Changed++
@@ -76,26 +85,42 @@ func planTransfer(index []copiedFile, listed []filetree.File, spool map[string]s
 	return p
 }
 
-func (p *transferPlan) planUnlisted(index []copiedFile, listed map[string]*copiedFile, deletes bool) (unlisted []copiedFile) {
+func (p *plan) planUnlisted(index []copiedFile, listed map[string]*copiedFile, deletes bool) (unlisted []copiedFile) {
 	for i := range index {
 		e := index[i]
+		if losesFile(&e, listed[e.Path]) {
+			p.Unlisted++
+			p.Example = cmp.Or(p.Example, e.Path)
+		}
 		if listed[e.Path] != nil {
 			continue
 		}
 		if deletes {
 			e.Action = deleteFile
 		}
-		if !e.Mode.IsDir() {
-			p.Unlisted++
-			p.Example = cmp.Or(p.Example, e.Path)
-		}
 		unlisted = append(unlisted, e)
 	}
 	return unlisted
 }
 
+// losesFile reports whether a list lacks a file of the guest. The listed entry can be nil. It can also be a directory, because
+// Docker creates one for a mounted file that a checkout lacks.
+func losesFile(old, listed *copiedFile) bool {
+	return !old.Mode.IsDir() && (listed == nil || listed.Mode.IsDir())
+}
+
+func directoriesByPath(listed []filetree.File) map[string]*filetree.File {
+	found := map[string]*filetree.File{}
+	for i := range listed {
+		if listed[i].Mode.IsDir() {
+			found[listed[i].Path] = &listed[i]
+		}
+	}
+	return found
+}
+
 // planContent decides where the content of an entry comes from. The earlier file can be nil.
-func (p *transferPlan) planContent(i int, old *copiedFile, spool map[string]spooledContent) {
+func (p *plan) planContent(i int, old *copiedFile, spool map[string]spooledContent) {
 	e := &p.entries[i]
 	content, spooled := spool[project.ContentName(e.Path)]
 	spooled = spooled && content.size == e.Size
@@ -114,23 +139,41 @@ func (p *transferPlan) planContent(i int, old *copiedFile, spool map[string]spoo
 	}
 }
 
-// planAccess compares the mode and the owner. A partial copy, such as a fresh checkout, must not take a directory from its service.
-func (e *copiedFile) planAccess(old *copiedFile, partial bool) {
+// planAccess compares the mode and the owner. The guest keeps its owners, because another computer has other users. A partial copy,
+// such as a fresh checkout, does not change the modes of directories either.
+func (p *plan) planAccess(e, old *copiedFile, partial bool) {
 	unfinished := old.Action == adjustFile
-	partial = partial && !unfinished
-	if partial {
+	if !unfinished {
+		isNew := e.HasContent() && !old.LooksLike(&e.File)
+		p.OtherOwners = p.OtherOwners || isNew && (e.UID != old.UID || e.GID != old.GID)
 		e.UID, e.GID = old.UID, old.GID
 	}
-	if partial && e.Mode.IsDir() {
+	if !unfinished && partial && e.Mode.IsDir() {
 		e.Mode = old.Mode
 	}
-	if e.Action == keepFile && (unfinished || e.Mode != old.Mode || e.UID != old.UID || e.GID != old.GID) {
+	if e.Action == keepFile && (unfinished || e.Mode != old.Mode) {
 		e.Action = adjustFile
 	}
 }
 
+// inheritOwner gives a new entry the owner that its directory has in the guest, if both have the same owner in the source.
+func (e *copiedFile) inheritOwner(parent *copiedFile, source *filetree.File) {
+	if e.UID == source.UID && e.GID == source.GID {
+		e.UID, e.GID = parent.UID, parent.GID
+	}
+}
+
+// digest identifies the listed files, none of which may be missing.
+func (p *plan) digest() string {
+	files := make([]*filetree.File, p.listed)
+	for i := range files {
+		files[i] = &p.entries[i].File
+	}
+	return filetree.TreeDigest(files)
+}
+
 // check refuses a plan that replaces a directory whose contents must stay.
-func (p *transferPlan) check(t *project.Target) error {
+func (p *plan) check(t *project.Target) error {
 	entries := byPath(p.entries)
 	for _, nested := range t.Nested {
 		for dir := nested; dir != filetree.Top; {
@@ -144,7 +187,7 @@ func (p *transferPlan) check(t *project.Target) error {
 		e := &p.entries[i]
 		parent := entries[path.Dir(e.Path)]
 		if e.Action != deleteFile && parent != nil && parent != e && !parent.Mode.IsDir() {
-			return fmt.Errorf("%q in %s is no longer a directory, so its contents cannot be kept: to confirm their deletion, "+
+			return fmt.Errorf("%q in %s is a directory in only one of the two copies, so its contents cannot be kept: to confirm their deletion, "+
 				"deploy at a terminal without --yes", parent.Path, t.Describe())
 		}
 	}
