@@ -199,13 +199,13 @@ PACKAGE_FLAGS = $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m
 # `make test-units` runs the unit tests of guests, providers, backups, the gateway and the development tools.
 UNIT_PKGS := ./internal/guest/... ./internal/provider/... ./internal/gateway/... \
 	./internal/backup/... ./internal/controller/backup ./internal/client/rescue \
-	./internal/cmd/controller ./cmd/infra-controller ./internal/installation \
+	./internal/cmd/controller ./cmd/infra-controller ./internal/installation/... \
 	./internal/atproto/devpds ./test/bench/... ./test/scripts ./hack/...
 # `make test-rest` runs the packages that start servers, or that wait long for guests. Go starts them
 # in this order. The longest come first, so that none runs alone at the end.
 REST_PKGS := ./test/components ./internal/cmd/kubectlinfra ./test/api ./test/kcp ./internal/storage/repostore ./internal/cmd/dev \
 	./test/kubectl ./internal/provider/supervisor ./internal/guest/peer ./internal/cmd/standalone ./test/simulation \
-	./cmd/infra-apiserver ./internal/console ./test/canary
+	./cmd/infra-apiserver ./internal/console ./test/canary ./examples/notes
 # `make test-integration` runs the tests of known bugs, of entryways and moves, of rate limits and of the PDS client, and repeats REPEATED_PKGS on the reference PDS.
 INTEGRATION_PKGS := ./test/cases ./test/network ./test/ratelimit ./internal/atproto/contracttest ./internal/testutil/testpds
 REPEATED_PKGS := ./test/api ./test/kcp ./test/kubectl ./internal/atproto
@@ -482,7 +482,7 @@ soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the
 
 .PHONY: simulation
 simulation: ## Run the seeded simulations with more schedules than the gate does
-	$(GO_TEST) -timeout 30m ./test/simulation -chain.seeds=1000 -rapid.checks=1000 $(ARGS)
+	$(GO_TEST) -timeout 30m ./test/simulation -chain.seeds=1000 -network.seeds=1000 -rapid.checks=1000 $(ARGS)
 	$(GO_TEST) -timeout 30m ./internal/storage/repostore -run '^TestSchedules$$' -schedules=500
 	TEST_PDS=embedded $(GO_TEST) -timeout 30m ./test/api -run '^TestLateEvents' -late.seeds=1000
 	$(GO_TEST) -timeout 30m ./internal/guest/runner -run '^TestRulesHoldInRandom' -seeds=500
