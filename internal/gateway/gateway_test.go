@@ -129,6 +129,12 @@ func TestHeadersAreFilteredAndBounded(t *testing.T) {
 	w.get(431, root, header, "Large: "+strings.Repeat("x", 64<<10))
 }
 
+func TestVisitorReceivesTheCookieOfAListedDomain(t *testing.T) {
+	w := startWith(t, func(g *Gateway) { g.cookieDomains = proxy.CookieDomains{"example.net"} })
+	reply := w.get(200, root, header, "Want-Set-Cookie: a=1; Domain=example.net", "Want-Set-Cookie: b=1; Domain=example.org")
+	require.Equal(t, []string{"a=1; Domain=example.net", "b=1"}, reply.header["Set-Cookie"])
+}
+
 // Each change makes the route unusable. The page must name no host, and the route must recover.
 func TestUnavailableGuests(t *testing.T) {
 	w := start(t)

@@ -181,6 +181,7 @@ func TestValidate(t *testing.T) {
 	for want, spoil := range map[string]func(*Options){
 		"--concurrent-syncs 0":          func(o *Options) { o.Workers = 0 },
 		`--gateway-listen "80"`:         func(o *Options) { o.Gateway.Listen = "80" },
+		`--gateway-cookie-domains "eu"`: func(o *Options) { o.Gateway.CookieDomains = []string{"eu"} },
 		"--kube-api-qps 0":              func(o *Options) { o.QPS = 0 },
 		"--leader-elect-resource-lock":  func(o *Options) { o.Election.ResourceLock = "endpoints" },
 		"--leader-elect-resource-name":  func(o *Options) { o.Election.ResourceNamespace = "" },

@@ -79,6 +79,7 @@ func TestInvalidConfig(t *testing.T) {
 		{"request:", "gateway: {stallTimeout: 1ms}\nrequest:", "gateway.stallTimeout 1ms: must be at least 1s"},
 		{"request:", "gateway: {stallTimeout: soon}\nrequest:", `gateway.stallTimeout "soon": must be a duration`},
 		{"request:", "gateway: {trustedProxies: [caddy]}\nrequest:", `gateway.trustedProxies "caddy" is invalid`},
+		{"request:", "gateway: {cookieDomains: [co.uk]}\nrequest:", `gateway.cookieDomains "co.uk": is a public suffix`},
 		{"request:", "gateway: {relay: {server: a@b}}\nrequest:", `gateway.relay.hostKey "": not a public key`},
 		{"request:\n  maxPrice: 0", "gateway: {}", "gateway: serves only the guests that you request"},
 		{"address: bob.example.com", "relay: {server: a@b}\ngateway: {relay: {port: 20000}}", "gateway.relay.port 20000: guests use this port"},
