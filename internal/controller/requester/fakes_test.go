@@ -29,6 +29,8 @@ type scenarioEnv struct {
 	acceptErr, checkErr error
 	// readErr fails each read of the host's account.
 	readErr error
+	// bidErrs has the failed reads of the bidders' accounts.
+	bidErrs map[string]error
 }
 
 func newScenarioEnv(s *scenario) *scenarioEnv {
@@ -94,7 +96,7 @@ func (w *scenarioEnv) ReadFresh(ctx context.Context, did string, key atproto.Key
 }
 
 func (w *scenarioEnv) ReadEach(context.Context, []string, atproto.Key) (map[string]*atproto.Record, map[string]error) {
-	return nil, nil
+	return nil, w.bidErrs
 }
 
 // fakeRepo is the requester's repository. Writes fail while err is set.

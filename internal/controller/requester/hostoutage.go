@@ -66,13 +66,16 @@ func outageOfWinner(c *v1alpha1.ComputeContract, err error) string {
 	return reason
 }
 
-// outageOfBidder returns the reason why a read of a bidder's account has failed with err, or "". An
+// outageOfBidders returns the reason of the first outage among the failed reads of some bidders, or "". An
 // account that does not exist is an answer, and probably a mistake in the list of bidders.
-func outageOfBidder(did string, err error) string {
-	if errors.Is(err, atproto.ErrRepoNotFound) {
-		return ""
+func outageOfBidders(dids []string, failures map[string]error) string {
+	for _, did := range dids {
+		err := failures[did]
+		if reason := outageOfHost(did, err); reason != "" && !errors.Is(err, atproto.ErrRepoNotFound) {
+			return reason
+		}
 	}
-	return outageOfHost(did, err)
+	return ""
 }
 
 // reportHostOutage sets the condition HostReachable, which is absent until its first fault.

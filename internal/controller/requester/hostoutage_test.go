@@ -104,6 +104,18 @@ func TestHostCannotPoseAsTheDirectory(t *testing.T) {
 	require.Equal(t, v1alpha1.ReasonDirectoryUnavailable, outageOfHost("did:plc:ewvi7nxzyoun6zhxrhs64oiz", atproto.ErrDirectoryUnavailable))
 }
 
+func TestMistypedBidderDoesNotHideTheOutageOfAnother(t *testing.T) {
+	for _, bidders := range [][]string{{ann, ben}, {ben, ann}} {
+		w := newScenarioEnv(requesting(t))
+		w.s.Bidders = bidders
+		w.bidErrs = map[string]error{ann: atproto.ErrRepoNotFound, ben: atproto.ErrUnavailable}
+		require.NoError(t, w.reconcileAt(time.Minute))
+		reachable := condition(w.s.Contract.Status.Conditions, v1alpha1.ConditionHostReachable)
+		require.NotNil(t, reachable, bidders)
+		require.Equal(t, v1alpha1.ReasonPeerPDSUnavailable, reachable.Reason)
+	}
+}
+
 func TestFailedReadDoesNotMakeAHostReachable(t *testing.T) {
 	s := afterOutage(t)
 	s.ReceiptRead = false

@@ -154,8 +154,8 @@ func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.Comput
 	}
 	var silent []string
 	bids, failures := r.Remote.ReadEach(ctx, asked, key)
-	if len(bids) == 0 && len(asked) > 0 && !d.admitsAnyBidder() {
-		s.HostOutage = outageOfBidder(asked[0], failures[asked[0]])
+	if len(bids) == 0 && !d.admitsAnyBidder() {
+		s.HostOutage = outageOfBidders(asked, failures)
 	}
 	for _, did := range asked {
 		rec, read := bids[did]
