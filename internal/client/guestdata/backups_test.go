@@ -34,6 +34,13 @@ func TestAnOutageDoesNotHideAnUnsavedRecoveryKey(t *testing.T) {
 	warnings := RecoveryWarnings(t.Context(), c, shopDatabase(), c)
 	require.Len(t, warnings, 1)
 	require.Contains(t, warnings[0], "cannot tell whether you have saved the recovery key")
+	require.Equal(t, warnings[0], RecoveryReminder(warnings), "a later deploy must say so too")
+}
+
+func TestReminderNamesTheCommandThatShowsAllWarnings(t *testing.T) {
+	require.Empty(t, RecoveryReminder(nil))
+	require.Contains(t, RecoveryReminder([]string{ExportKeyAdvice}), "run: kubectl infra status")
+	require.Contains(t, RecoveryReminder([]string{sameDiskAdvice, ExportKeyAdvice}), "run: sudo infra-apiserver standalone status")
 }
 
 // shopDatabase returns a contract that declares /srv as data.

@@ -67,6 +67,8 @@ func RecoveryReminder(warnings []string) string {
 		return reminder + "sudo infra-apiserver standalone status"
 	case slices.Contains(warnings, ExportKeyAdvice):
 		return reminder + "kubectl infra status"
+	case len(warnings) > 0: // No other command shows this warning.
+		return warnings[0]
 	}
 	return ""
 }
