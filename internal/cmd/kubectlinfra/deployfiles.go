@@ -163,11 +163,13 @@ func (r *deployRun) markReplaced(settings *compose.Settings, sources map[string]
 
 // confirmDeletions asks before a small mount loses files that Git ignores, because a fresh checkout lacks those by accident.
 func (r *deployRun) confirmDeletions(ctx context.Context, deletions []project.Deletion) error {
+	checked := map[string]bool{} // A guest that repeats a mount must not make Git run again.
 	for _, d := range deletions {
 		replaces := func(s *filecopy.Source) bool { return s.Replace && s.Target.Path == d.Mount }
-		if r.project == nil || slices.ContainsFunc(r.update.Files.Sources, replaces) {
+		if r.project == nil || checked[d.Mount] || slices.ContainsFunc(r.update.Files.Sources, replaces) {
 			continue
 		}
+		checked[d.Mount] = true
 		name := project.MountName(d.Mount)
 		ignored, err := r.project.Ignored(ctx, d)
 		lacking := fmt.Sprintf("files of %s that Git ignores: %s", name, project.Examples(ignored, len(ignored)))

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,6 +43,9 @@ func TestFreshCheckoutDeletesNoIgnoredFile(t *testing.T) {
 	require.Regexp(t, `"tls/site.key".*--skip-mount './conf'.*--replace-data './conf'`, review("project/conf", "tls/site.key"))
 	require.ErrorContains(t, review("project/secret.key", "."), `Git ignores: "secret.key"`)
 	require.ErrorContains(t, review("project/conf", "../../outside"), "it is unknown whether Git ignores them")
+	many := slices.Repeat([]project.Deletion{{Mount: "project/other", Count: 1}}, maxPlanLines)
+	many = append(many, project.Deletion{Mount: "project/conf", Names: [][]byte{[]byte("site.key")}, Count: 1})
+	require.ErrorContains(t, r.review(t.Context(), &project.Plan{Deletions: many}), "Git ignores", "the length of the plan does not matter")
 	r.yes = true
 	require.Error(t, review("project/conf", "site.key"), "--yes names no data")
 	r.update.Files.Sources = []*filecopy.Source{{Target: project.Target{Path: "project/conf"}, Replace: true}}

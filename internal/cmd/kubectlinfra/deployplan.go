@@ -39,7 +39,7 @@ func (r *deployRun) review(ctx context.Context, plan *project.Plan) error {
 			r.warn("%s", planLine(warning))
 		}
 	}
-	if err := r.confirmDeletions(ctx, plan.Deletions[:min(len(plan.Deletions), maxPlanLines)]); err != nil {
+	if err := r.confirmDeletions(ctx, plan.Deletions); err != nil {
 		return err
 	}
 	if len(plan.LeftBehind) > 0 && r.pull && r.dryRun == dryRunNone && !r.yes && !prompt.IsTerminal(r.In) {
