@@ -164,7 +164,7 @@ func (s *Source) list(ctx context.Context) (err error) {
 		return nil
 	}
 	if !s.files[0].Mode.IsDir() {
-		return fmt.Errorf("--import-dir %q is no directory in %s: name one that has the data", s.Dir, s.name())
+		return fmt.Errorf("--import-dir %q is not a directory in %s: name one that has the data", s.Dir, s.name())
 	}
 	s.wrapper = s.findWrapper(true, false)
 	return nil

@@ -219,7 +219,7 @@ func (o *createOptions) awaitData(ctx context.Context, f *factory, c *client.Cli
 	case o.from == "":
 		remedy := "to start empty, run kubectl infra restore " + path.Join(d.Name, o.contract) + " --from none"
 		if o.needsDeploy {
-			remedy = "to use other data, deploy with --replace-data"
+			remedy = "deploy replaces only the data that you name with --replace-data"
 		}
 		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups, so the guest has the data of backup %s; %s", view.ShortID(id), remedy))
 	case from.None || !strings.HasPrefix(id, from.ID):

@@ -179,7 +179,7 @@ func TestDeployChecksTheDataBeforeItCreatesAGuest(t *testing.T) {
 		"--import=data=DIR":                      `no service mounts a named volume "data"`,
 		"--import=db=DIR --import=db=-":          "specify only one",
 		"--import=db=DIR/missing":                "check the path",
-		"--import=db=DIR/compose.yaml":           "it is no tar archive",
+		"--import=db=DIR/compose.yaml":           "it is not a tar archive",
 		"--import=db=-":                          "it is empty",
 	} {
 		var messages strings.Builder

@@ -37,8 +37,8 @@ func (r *contractReconciler) observeDirectory(ctx context.Context, c *v1alpha1.C
 	case compute.MayHaveRun(c) || a.ClosedAt != nil:
 		down = a.Bid != nil && r.Directory.DirectoryDown(c.Status.Winner)
 	case s.Now.Sub(a.StartedAt.Time) >= outageInterval:
-		// Every host resolves our account before it creates a guest. Unlike the host's own
-		// document, that is nothing with which a host could prolong the wait.
+		// Every host resolves our account before it creates a guest. A host can make the
+		// lookup of its own document fail to prolong the wait, but not the lookup of ours.
 		down = r.Directory.DirectoryFails(ctx, a.DID)
 	}
 	if down {

@@ -44,7 +44,7 @@ type TargetFacts struct {
 // State returns the state of the target.
 func (f TargetFacts) State() TargetState {
 	used := f.Sent || f.Served
-	emptied := !f.Import && used && f.Exists // To delete its files is a write.
+	emptied := !f.Import && used && f.Exists // Deleting its files is a write.
 	switch {
 	case f.Unfinished:
 		return TargetPartial

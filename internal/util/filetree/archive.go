@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	errNoArchive  = errors.New("it is no tar archive, whether plain or compressed with gzip, Zstandard or bzip2")
+	errNoArchive  = errors.New("it is not a tar archive, whether plain or compressed with gzip, Zstandard or bzip2")
 	errIncomplete = errors.New("the archive is incomplete")
 )
 
@@ -174,7 +174,7 @@ func (a *Archive) readEntry(visit func(*File, io.Reader) error) error {
 		return fmt.Errorf("the entry %q is outside of the archive's directory", h.Name)
 	}
 	if f.Path == Top && !f.Mode.IsDir() {
-		return fmt.Errorf("the entry %q is no directory", h.Name)
+		return fmt.Errorf("the entry %q is not a directory", h.Name)
 	}
 	if f.HardLink == f.Path { // GNU tar stores a repeated argument in this way.
 		return nil

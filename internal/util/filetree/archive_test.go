@@ -162,7 +162,7 @@ func TestOneDirectoryOfAnArchive(t *testing.T) {
 	files, err := list("/backup/db/")
 	require.NoError(t, err)
 	require.Equal(t, []File{{Path: Top, Mode: fs.ModeDir | 0o700, UID: 999}, {Path: "a", Size: 1}, {Path: "b", HardLink: "a"}}, files)
-	for dir, message := range map[string]string{"backup/db2": "which is outside of", "db": "has no directory", "backup/db/a": "is no directory"} {
+	for dir, message := range map[string]string{"backup/db2": "which is outside of", "db": "has no directory", "backup/db/a": "is not a directory"} {
 		_, err := list(dir)
 		require.ErrorContains(t, err, message)
 	}
