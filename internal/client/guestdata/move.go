@@ -244,6 +244,8 @@ func abortOf(p, before *client.GuestPair) (client.Progress, error) {
 		return client.Progress{Obstacle: "the new guest may still serve until its host confirms its end; --force continues without that"}, nil
 	case p.Next != nil || old.Spec.DataRole == v1alpha1.DataFenced:
 		return withOutage(p, client.Progress{Step: "Stopping the new guest"}), nil
+	case compute.RepeatsUserData(old):
+		return client.Progress{Step: "Applying the user data"}, nil
 	case compute.Data(old).FinalBackup == "" && !compute.MayBeFenced(old):
 		return client.Progress{Ready: true}, nil
 	}

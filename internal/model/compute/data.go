@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
@@ -58,6 +59,16 @@ func MayReceiveUserData(c *v1alpha1.ComputeContract) bool {
 // MayBeFenced reports whether the guest's processes may be stopped for a final backup. The role Fenced
 // only requests that. This predicate is true from just before the fence until the guest has lifted it.
 func MayBeFenced(c *v1alpha1.ComputeContract) bool { return Data(c).FenceID != "" }
+
+// RepeatsUserData reports whether a guest whose programs were ended is running its user data again. It stops
+// being true when that user data counts as one that keeps running.
+func RepeatsUserData(c *v1alpha1.ComputeContract) bool {
+	running := Condition(c, v1alpha1.ConditionConfigured, metav1.ConditionUnknown)
+	if running == nil || c.Status.UserDataKeepsRunning || StoppedOrStopping(c) || Unreachable(c) {
+		return false
+	}
+	return c.Status.HeldAt.Before(&running.LastTransitionTime)
+}
 
 // FenceRequested is the value of status.data.fenceID until the guest has confirmed a fence. It is stored
 // before any process stops, so that a crash cannot hide a fence.
