@@ -15,11 +15,17 @@ const (
 	CapabilityDotKeys = "dot-keys"
 	// CapabilityPrepareSecrets means that the script of data.prepare can receive the Secret.
 	CapabilityPrepareSecrets = "prepare-secrets"
+	// CapabilityRestart means that the option Shutdown also works without a fence, and that a guest which must
+	// continue afterwards restarts.
+	CapabilityRestart = "restart"
 )
 
 // Capabilities returns the capabilities of this release.
 func Capabilities() []string {
-	return []string{CapabilityPrepare, CapabilityExclude, CapabilityPorts, CapabilityUpdate, CapabilityShutdown, CapabilityDotKeys, CapabilityPrepareSecrets}
+	return []string{
+		CapabilityPrepare, CapabilityExclude, CapabilityPorts, CapabilityUpdate, CapabilityShutdown, CapabilityDotKeys, CapabilityPrepareSecrets,
+		CapabilityRestart,
+	}
 }
 
 // SecretsVariable is the environment variable that names the directory with the Secret for data.prepare.

@@ -81,5 +81,9 @@ const (
 	BinDir      = RunDir + "/bin" // contains the agent, and the commands that are links to it
 )
 
+// MemoryDir is below /dev, which is the only file system that every kind of guest keeps in memory. Its files
+// therefore disappear when the guest restarts, and they can be written when the disk is full.
+const MemoryDir = "/dev/.infra-guest"
+
 // FreezeRecord is the file that exists in a guest while a backup has paused or fenced its processes.
-const FreezeRecord = "/dev/.infra-guest/stopped"
+const FreezeRecord = MemoryDir + "/stopped"

@@ -232,12 +232,21 @@ func (s *guestSession) call(ctx context.Context, what string, do func(*disk) err
 	})
 }
 
-func (s *guestSession) Configured(ctx context.Context) (configured bool, err error) {
+func (s *guestSession) Phase(ctx context.Context) (phase guest.Phase, err error) {
 	err = s.call(ctx, "read configuration", func(g *disk) error {
-		configured, g.restoredAt = g.userData != "", s.tick()
+		switch {
+		case g.userData == "":
+			phase, g.restoredAt = guest.Unconfigured, s.tick()
+		case g.userDataFails:
+			phase = guest.Failed
+		case g.repeatsUserData:
+			phase, g.repeatsUserData = guest.Running, false
+		default:
+			phase = guest.Done
+		}
 		return nil
 	})
-	return configured, err
+	return phase, err
 }
 
 func (s *guestSession) Prepare(ctx context.Context, _ string, _ map[string][]byte) (guest.Preparation, error) {
@@ -264,12 +273,19 @@ func (*guestSession) Architecture(context.Context) (string, error) {
 
 func (s *guestSession) Backup(ctx context.Context, store transfer.Store, o transfer.BackupOptions) (result transfer.BackupResult, err error) {
 	err = s.call(ctx, "back up", func(g *disk) error {
+		if !o.Fence && !o.Shutdown && g.programsEnded && g.fenceID == "" {
+			return s.restart(g)
+		}
 		switch {
-		case g.hookFails && g.fenceID == "":
+		case g.hookFails && g.fenceID == "" && !g.programsEnded:
 			return transfer.ErrHookFailed
 		case o.Fence && g.fenceFails:
 			return errFence
-		case o.Fence:
+		case (o.Fence || o.Shutdown) && g.fenceID == "":
+			s.writeRow(g) // The service saves when it ends.
+			g.programsEnded = true
+		}
+		if o.Fence {
 			s.fence(g)
 		}
 		text, err := json.Marshal(g.rows)
@@ -354,8 +370,17 @@ func (s *guestSession) Unfence(ctx context.Context) error {
 		}
 		g.fenceID = ""
 		s.checkExclusive(g)
+		if g.programsEnded {
+			return s.restart(g)
+		}
 		return nil
 	})
+}
+
+func (s *guestSession) restart(g *disk) error {
+	s.note("  %s restarts, and runs its user data again", g)
+	g.programsEnded, g.repeatsUserData = false, true
+	return transfer.ErrRestarting
 }
 
 func (s *guestSession) Kill(ctx context.Context) error {

@@ -63,6 +63,9 @@ type dataFacts struct {
 	// A killed guest serves again after a reboot. A dead guest never answers again.
 	killed, dead, userDataFails     bool
 	hookFails, fenceFails, prepared bool
+	// programsEnded is true from a last backup until the guest restarts. The field repeatsUserData is true
+	// from a restart for that reason until the backup controller has asked.
+	programsEnded, repeatsUserData bool
 	// stopsFirst is true if a user has allowed a move to end this guest first.
 	stopsFirst bool
 	// claimed is true once the guest has added a backup.
@@ -83,7 +86,7 @@ func (c *chain) hasData(g *disk) bool {
 }
 
 func (g *disk) serves() bool {
-	return g.runs() && g.userData != "" && !g.stopped && !g.dead && !g.killed && g.fenceID == ""
+	return g.runs() && g.userData != "" && !g.stopped && !g.dead && !g.killed && !g.programsEnded && g.fenceID == ""
 }
 
 // writeRow lets a serving guest acknowledge one write.
@@ -95,7 +98,7 @@ func (c *chain) writeRow(g *disk) {
 }
 
 func (g *disk) reboot() {
-	g.fenceID, g.killed, g.rebootedAt = "", false, g.center.tick()
+	g.fenceID, g.killed, g.programsEnded, g.rebootedAt = "", false, false, g.center.tick()
 }
 
 // missing returns the rows that are in want but not in got.

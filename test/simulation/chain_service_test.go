@@ -108,9 +108,18 @@ func TestChainBacksUpBeforeStop(t *testing.T) {
 	crashAtEveryCall(t, func(c *chain, s *site) func() bool {
 		g := s.deploy(dataInfra, "")
 		c.writeRow(g)
-		rows := g.rows
 		c.must(s.setPower(dataInfra, socialweb.PowerStopped, ""))
-		return func() bool { return g.stopped && len(missing(rows, c.data.rows)) == 0 }
+		return func() bool { return g.stopped && len(missing(g.rows, c.data.rows)) == 0 }
+	})
+}
+
+func TestChainContinuesAfterACanceledStop(t *testing.T) {
+	crashAtEveryCall(t, func(c *chain, s *site) func() bool {
+		g := s.deploy(dataInfra, "")
+		c.must(s.setPower(dataInfra, socialweb.PowerStopped, ""))
+		c.until(func() bool { return g.programsEnded })
+		c.must(s.setPower(dataInfra, socialweb.PowerRunning, ""))
+		return g.serves
 	})
 }
 

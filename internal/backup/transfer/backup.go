@@ -42,12 +42,13 @@ type BackupOptions struct {
 	// MaxSpool limits the bytes that the guest copies to its own disk. It is nil if the host's free space is
 	// unknown. An agent that predates this option ignores it.
 	MaxSpool *int64
-	// Fence makes this a final backup. The guest runs its hook, sends most of the changes, fences
+	// Fence makes this a final backup. The guest runs its hook, sends most of the changes, ends its programs, fences
 	// itself and sends the rest. The guest can remain fenced after an error. A guest that is already
 	// fenced skips its hook.
 	Fence bool
-	// Shutdown gives the programs of a guest that will not continue 30 seconds to exit before the fence, so
-	// that they save what they keep in memory. An agent that predates this option ignores it.
+	// Shutdown makes this the backup of a guest that is about to stop. The guest ends its programs as for Fence, so
+	// that they save what they keep in memory, but sets no fence. Even after an error, the programs start again only
+	// with Unfence or an ordinary backup. An agent without guest.CapabilityRestart ignores this option.
 	Shutdown bool
 	// Progress is optional. It counts the bytes of the changed files.
 	Progress Progress
@@ -97,8 +98,8 @@ func (s *Session) Backup(ctx context.Context, store Store, o BackupOptions) (Bac
 	blobs := limits.entries + limits.size/format.ChunkSize
 	r := &receiver{session: s, store: store, bytes: maxVersions * (limits.size + limits.metadata), blobs: maxVersions * blobs, offers: maxScans * blobs}
 	request := wire.Request{
-		Operation: wire.Backup, Paths: o.Paths, Exclude: o.Exclude, MaxSize: limits.size, MaxPause: o.MaxPause, Fence: o.Fence, Shutdown: o.Shutdown,
-		MaxSpool: o.MaxSpool,
+		Operation: wire.Backup, Paths: o.Paths, Exclude: o.Exclude, MaxSize: limits.size, MaxPause: o.MaxPause, Fence: o.Fence,
+		Shutdown: o.Fence || o.Shutdown, MaxSpool: o.MaxSpool,
 		Required: slices.DeleteFunc(slices.Clone(o.Required), func(p string) bool { return !slices.Contains(o.Paths, p) }),
 	}
 	var pause time.Duration

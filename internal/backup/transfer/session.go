@@ -77,8 +77,9 @@ func (s *Session) FenceState(ctx context.Context) (string, error) {
 }
 
 // Unfence continues the guest's processes, and waits for its resume hook. It does nothing unless the
-// guest is fenced or a final backup has run its hook. If the resume hook fails, Unfence succeeds, and
-// each later backup tries the hook again and reports a failure in its Warning.
+// guest is fenced or a last backup has begun. If the resume hook fails, Unfence succeeds, and
+// each later backup tries the hook again and reports a failure in its Warning. If a backup has ended
+// programs that systemd cannot start again, Unfence returns ErrRestarting until the guest has restarted.
 func (s *Session) Unfence(ctx context.Context) error {
 	_, err := s.call(ctx, wire.Unfence)
 	return err
@@ -237,7 +238,7 @@ func parseResult(f wire.Frame) (wire.Result, error) {
 
 var reasons = map[wire.Reason]error{
 	wire.HookFailed: ErrHookFailed, wire.PathMissing: ErrPathMissing, wire.TooLarge: ErrTooLarge,
-	wire.NoSpace: ErrNoSpace, wire.Configured: ErrConfigured, wire.Mismatch: ErrMismatch,
+	wire.NoSpace: ErrNoSpace, wire.Configured: ErrConfigured, wire.Mismatch: ErrMismatch, wire.Restarting: ErrRestarting,
 }
 
 func parseFailure(f wire.Frame) error {

@@ -32,7 +32,7 @@ func (p *pass) inspect(ctx context.Context) error {
 		_, err := p.generation(ctx)
 		return err
 	}
-	if online := offline(p.c) == nil; p.c.Spec.DataRole != v1alpha1.DataActive || !online {
+	if online := offline(p.c) == nil; p.c.Spec.DataRole != v1alpha1.DataActive || !online || stopping(p.c) {
 		return nil
 	}
 	if err := p.lock(); err != nil {
@@ -104,8 +104,8 @@ func (p *pass) flaw(s repository.Snapshot) string {
 	return ""
 }
 
-// backUpBeforeStop takes an ordinary backup, because a fence would keep the services from shutting down
-// cleanly. It has the time limits of a release.
+// backUpBeforeStop ends the guest's programs and takes a backup. It sets no fence, because a fenced guest
+// cannot shut down cleanly. It has the time limits of a release.
 func (p *pass) backUpBeforeStop(ctx context.Context) error {
 	if p.memory.progressAt.IsZero() {
 		p.memory.progressAt = p.began
@@ -137,7 +137,7 @@ func (p *pass) backUpAndContinue(ctx context.Context) (s repository.Snapshot, er
 		defer cancel()
 		p.preload.Go(func() { p.repo.Preload(preloading, p.snapshots[0].Tree) })
 	}
-	if (wasFenced || !p.memory.inspected) && p.owns() { // The status can lack a fence; see inspect.
+	if (wasFenced || !p.memory.inspected && !stopping(p.c)) && p.owns() { // The status can lack a fence; see inspect.
 		if err := p.unfence(ctx); err != nil {
 			return s, err
 		}
@@ -181,12 +181,15 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	defer p.closeWriter(ctx, w)
 	options := transfer.BackupOptions{
 		Paths: spec.Paths, Exclude: spec.Exclude, MaxSize: spec.SizeLimit(), MaxPause: spec.MaxPause(), Fence: kind == repository.Final,
-		Shutdown: p.endsServingGuest(), MaxSpool: p.spoolLimit(),
+		Shutdown: stopping(p.c), MaxSpool: p.spoolLimit(),
 		Progress: p.progress(ctx, v1alpha1.OperationBackup),
 	}
 	var dropped []string
 	options.Required, dropped = p.requiredPaths()
 	if result, err = guest.Backup(ctx, w, options); err != nil {
+		if errors.Is(err, transfer.ErrRestarting) {
+			return s, result, p.awaitRestart(err)
+		}
 		if errors.Is(err, repository.ErrFull) {
 			p.memory.maintenanceOwed, p.memory.full = true, true
 		}
@@ -233,11 +236,6 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	p.reportBackup(s, result)
 	p.reportIgnoredExclude(ctx)
 	return s, result, nil
-}
-
-// endsServingGuest reports whether the pass takes the last backup of a guest whose data is still wanted.
-func (p *pass) endsServingGuest() bool {
-	return p.task == taskFinish && p.c.Spec.DataRole == v1alpha1.DataActive && !discarded(p.c)
 }
 
 // reportIgnoredExclude reports that a good backup also contains the excluded files, because the agent is too old.

@@ -33,7 +33,7 @@ type checkedGuest struct {
 
 // Backup implements Guest.
 func (g checkedGuest) Backup(ctx context.Context, store transfer.Store, o transfer.BackupOptions) (transfer.BackupResult, error) {
-	if o.Fence {
+	if o.Fence || o.Shutdown {
 		if err := g.locks.AwaitNoChecks(ctx, g.uid); err != nil {
 			return transfer.BackupResult{}, err
 		}

@@ -20,6 +20,14 @@ func stoppedByOwner(c *v1alpha1.ComputeContract) bool {
 	return compute.Stopped(c) && compute.Reason(c, v1alpha1.ConditionGuestStopped) != v1alpha1.ReasonSuspended
 }
 
+// stopping reports whether the user has stopped the guest, and only a backup or its host delays that. Each backup
+// of such a guest ends its programs, and nothing starts them again.
+func stopping(c *v1alpha1.ComputeContract) bool {
+	deferred := c.Status.Attempt != nil && c.Status.Attempt.StopDeferred
+	ignored := compute.Reason(c, v1alpha1.ConditionPowerApplied) == v1alpha1.ReasonPowerUnsupported
+	return c.Spec.PowerState == v1alpha1.PowerStopped && !deferred && !ignored
+}
+
 // offline returns why a login would fail according to the requester, or nil.
 func offline(c *v1alpha1.ComputeContract) error {
 	switch {
@@ -124,7 +132,7 @@ type inputs struct {
 func inputsOf(c *v1alpha1.ComputeContract) inputs {
 	b := ptr.Deref(c.Spec.Backup, v1alpha1.BackupLocation{})
 	in := inputs{
-		instruction: instructionOf(c), request: b.Request, hasGuest: compute.HasGuest(c), offline: offline(c) != nil, stopping: c.Spec.PowerState == v1alpha1.PowerStopped,
+		instruction: instructionOf(c), request: b.Request, hasGuest: compute.HasGuest(c), offline: offline(c) != nil, stopping: stopping(c),
 		manual: c.Annotations[v1alpha1.AnnotationBackup], claim: c.Annotations[v1alpha1.AnnotationClaimBackups], abort: c.Annotations[v1alpha1.AnnotationAbortMove],
 	}
 	if !compute.OwnsData(c) { // These fields follow the guest's own backups after its claim.

@@ -98,6 +98,8 @@ type memory struct {
 	// progressAt is when the final backup of a release began or last stored data. unreachableAt is when
 	// its logins began to fail.
 	progressAt, unreachableAt time.Time
+	// restartedAt is when the guest announced a restart. It is zero once the guest has continued.
+	restartedAt time.Time
 }
 
 // remaining returns the rest of a period, counting any sleep. If the clock was set back to before the

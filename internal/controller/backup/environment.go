@@ -58,8 +58,8 @@ type Guests interface {
 
 // Guest is a session with one guest. [transfer.Session] documents the methods that have no comment.
 type Guest interface {
-	// Configured reports whether the guest has received its user data.
-	Configured(ctx context.Context) (bool, error)
+	// Phase returns the progress of the guest's user data.
+	Phase(ctx context.Context) (guest.Phase, error)
 	// Prepare runs the script of data.prepare unless it has run, and waits for its end. The Secret may be nil.
 	Prepare(ctx context.Context, script string, secret map[string][]byte) (guest.Preparation, error)
 	// Architecture returns the guest's processor architecture, or "" if the guest does not tell.

@@ -20,8 +20,10 @@ import (
 var (
 	// errInterrupted means that the contract changed during a task. The next reconcile starts at once.
 	errInterrupted = errors.New("the contract has changed")
-	// errWaiting means that the task waits for the task of another contract. It is not a failure.
-	errWaiting = errors.New("waiting for another guest")
+	// errWaiting means that the task waits, usually for the task of another contract. It is not a failure.
+	errWaiting = errors.New("waiting for a guest")
+	// errRestarting means that the task waits for the restart of its guest.
+	errRestarting = fmt.Errorf("%w: the guest restarts", errWaiting)
 
 	// errSkipped means that the user has released the guest without a final backup.
 	errSkipped = errors.New("the final backup was skipped")

@@ -183,8 +183,12 @@ func (p *pass) unfence(ctx context.Context) error {
 		return err
 	}
 	if err := guest.Unfence(ctx); err != nil {
-		return err
+		return p.awaitRestart(err)
 	}
+	if err := p.compareUserData(ctx, guest); err != nil {
+		return p.awaitRestart(err)
+	}
+	p.memory.restartedAt = time.Time{}
 	if p.owns() || !p.abortsMove() {
 		p.data().FenceID = ""
 	}

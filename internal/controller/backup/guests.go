@@ -72,12 +72,15 @@ type sshGuest struct {
 	conn *client.Client
 }
 
-// Configured implements Guest.
-func (g *sshGuest) Configured(ctx context.Context) (bool, error) {
+// Phase implements Guest.
+func (g *sshGuest) Phase(ctx context.Context) (guest.Phase, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	status, err := g.conn.Status(ctx)
-	return err == nil && status.Phase != guest.Unconfigured, err
+	if err != nil {
+		return "", err
+	}
+	return status.Phase, nil
 }
 
 // Prepare implements Guest.

@@ -159,6 +159,8 @@ type pass struct {
 	snapshots repository.Snapshots
 	// preload waits for the reads that run during the login of a backup.
 	preload sync.WaitGroup
+	// userDataRepeats is true until the status shows that the guest runs its user data again.
+	userDataRepeats bool
 }
 
 // data returns the status.data that the pass wants to store.
@@ -233,6 +235,8 @@ func (p *pass) requeueAt(err error) time.Time {
 	switch {
 	case errors.Is(err, errInterrupted):
 		return now
+	case errors.Is(err, errRestarting):
+		return now.Add(restartInterval)
 	case errors.Is(err, errWaiting):
 		return now.Add(pollInterval)
 	}
@@ -262,7 +266,7 @@ func (p *pass) login(ctx context.Context) (Guest, error) {
 	if p.guest == nil {
 		guest, err := p.Guests.Open(ctx, p.c)
 		if err != nil {
-			return nil, err
+			return nil, p.awaitRestart(err)
 		}
 		p.guest = guest
 	}

@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
+	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -203,12 +204,12 @@ func (p *pass) copy(ctx context.Context, chosen choice) error {
 }
 
 // startEmpty checks that a guest which receives no data is still as its image made it.
-func (p *pass) startEmpty(ctx context.Context, guest Guest) error {
-	configured, err := guest.Configured(ctx)
+func (p *pass) startEmpty(ctx context.Context, g Guest) error {
+	phase, err := g.Phase(ctx)
 	if err != nil {
 		return err
 	}
-	if configured {
+	if phase != guest.Unconfigured {
 		return transfer.ErrConfigured
 	}
 	begun := p.data().Restoring

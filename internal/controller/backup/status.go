@@ -71,13 +71,16 @@ func withStatus(c, source *v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
 func (p *pass) save(ctx context.Context) error {
 	for attempt := 1; ; attempt++ {
 		next := withStatus(p.stored, p.c)
+		if p.userDataRepeats {
+			withdrawUserDataResult(next, p.Clock.Now())
+		}
 		if equality.Semantic.DeepEqual(next.Status, p.stored.Status) {
 			return nil
 		}
 		written, err := p.API.UpdateStatus(ctx, next)
 		if err == nil {
 			p.recordEvents(ctx, written)
-			p.stored = written
+			p.stored, p.userDataRepeats = written, false
 			return nil
 		}
 		if !apierrors.IsConflict(err) || attempt == maxConflicts {

@@ -250,12 +250,16 @@ func (d *decider) recordGuestStatus() {
 	if userDataFinished(d.status) {
 		return
 	}
+	began := d.status.HeldAt
+	if c := condition(d.status.Conditions, v1alpha1.ConditionConfigured); c != nil && began.Before(&c.LastTransitionTime) {
+		began = new(c.LastTransitionTime) // The guest runs its user data again, as after an aborted move.
+	}
 	if d.Guest == nil && guestStopped(d.status) {
 		return // polling resumes when the receipt changes
 	}
 	if d.Guest == nil {
 		d.syncGuest = true
-		d.requeueBy(d.Now.Add(pollInterval(d.status.HeldAt, d.Now)))
+		d.requeueBy(d.Now.Add(pollInterval(began, d.Now)))
 		return
 	}
 	if d.Guest.ExitCode != nil {
@@ -280,11 +284,11 @@ func (d *decider) recordGuestStatus() {
 		set(metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, strings.TrimSuffix(d.Guest.Message+"; "+ignored, "; "))
 	default:
 		message := "the user data is being applied"
-		if held := d.status.HeldAt; held != nil && d.Now.Sub(held.Time) >= health.UserDataTimeout {
+		if began != nil && d.Now.Sub(began.Time) >= health.UserDataTimeout {
 			d.status.UserDataKeepsRunning, message = true, "the user data is still running after 10 minutes"
 		}
 		set(metav1.ConditionUnknown, v1alpha1.ReasonUserDataRuns, message)
-		d.requeueBy(d.Now.Add(pollInterval(d.status.HeldAt, d.Now)))
+		d.requeueBy(d.Now.Add(pollInterval(began, d.Now)))
 	}
 }
 

@@ -3,6 +3,7 @@
 package agent_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,9 +23,13 @@ echo unsaved >/root/data/state
 while :; do sleep 0.1; done
 `
 
+func dialData(t *testing.T, g *testguest.Guest) *testtransfer.Guest {
+	return testtransfer.Dial(t, client.Config{Endpoint: g.Address, HostKeys: []string{g.HostKey(t)}, Signer: g.Certify(t, testguest.NewKey(t), nil)})
+}
+
 func startSlowSaver(t *testing.T) (*testguest.Guest, *testtransfer.Guest) {
 	g := testguest.Start(t, nil)
-	data := testtransfer.Dial(t, client.Config{Endpoint: g.Address, HostKeys: []string{g.HostKey(t)}, Signer: g.Certify(t, testguest.NewKey(t), nil)})
+	data := dialData(t, g)
 	_, err := data.Client.Configure(t.Context(), guest.Configuration{InstanceID: "i-1", UserData: slowSaver})
 	require.NoError(t, err)
 	data.Await("cat /root/data/state || true", "unsaved")
@@ -42,19 +47,75 @@ func TestStopLetsProgramsSave(t *testing.T) {
 func TestStopDoesNotContinueAFencedGuest(t *testing.T) {
 	t.Parallel()
 	g, data := startSlowSaver(t)
-	data.Backup(transfer.BackupOptions{Paths: []string{"/root/data"}, Fence: true})
+	data.Fence("/root/data")
 	g.Stop()
 	g.Start(t)
 	require.Equal(t, "unsaved\n", run(t, g, "root", "cat /root/data/state"))
 }
 
-func TestBackupOfAReleaseHasWhatProgramsSave(t *testing.T) {
+var lastBackups = map[string]transfer.BackupOptions{
+	"a move or release": {Paths: []string{"/root/data"}, Fence: true},
+	"a stop":            {Paths: []string{"/root/data"}, Shutdown: true},
+}
+
+func TestLastBackupHasWhatProgramsSave(t *testing.T) {
 	t.Parallel()
-	_, data := startSlowSaver(t)
-	result := data.Backup(transfer.BackupOptions{Paths: []string{"/root/data"}, Fence: true, Shutdown: true})
-	require.Empty(t, result.Warning+result.Inconsistent)
-	require.Equal(t, int64(len("saved\n")), result.Size)
-	status, err := data.Client.Status(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, guest.Running, status.Phase, "the end of the script must not count as its result")
+	for name, options := range lastBackups {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			_, data := startSlowSaver(t)
+			result := data.Backup(options)
+			require.Empty(t, result.Warning+result.Inconsistent)
+			require.Equal(t, int64(len("saved\n")), result.Size)
+			require.Equal(t, options.Fence, data.FenceID() != "")
+			status, err := data.Client.Status(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, guest.Running, status.Phase, "the end of the script must not count as its result")
+		})
+	}
+}
+
+// startService starts a guest whose user data counts its runs, and leaves a program running.
+func startService(t *testing.T) (*testguest.Guest, *testtransfer.Guest) {
+	g := testguest.Start(t, nil)
+	data := dialData(t, g)
+	data.ConfigurePrepared("#!/bin/sh\nmkdir -p /root/data\necho run | tee -a /root/data/runs\nsetsid sleep 1000 &\n")
+	return g, data
+}
+
+func TestGuestThatContinuesRunsItsUserDataAgain(t *testing.T) {
+	t.Parallel()
+	for name, options := range lastBackups {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g, data := startService(t)
+			for _, want := range []string{"run\nrun", "run\nrun\nrun"} {
+				data.Backup(options)
+				data.Do(func(s *transfer.Session, ctx context.Context) error {
+					require.ErrorIs(t, s.Unfence(ctx), transfer.ErrRestarting)
+					return nil
+				})
+				g.Wait(t)
+				require.Nil(t, g.End(t), "the guest must not power off")
+				g.Start(t)
+				data = dialData(t, g)
+				data.Do((*transfer.Session).Unfence)
+				data.ConfigurePrepared("#!/bin/sh\nfalse # The instance ID is known, so this has no effect.\n")
+				data.Expect("cat /root/data/runs", want)
+				data.Expect("infra-guest log", want)
+				data.Expect("cat /run/secrets/infra/token; ls /var/lib/infra-guest/state/instances | wc -l", "key1")
+			}
+		})
+	}
+}
+
+func TestStoppedGuestDoesNotRunItsUserDataAgain(t *testing.T) {
+	t.Parallel()
+	g, data := startService(t)
+	data.Backup(lastBackups["a stop"])
+	g.Stop()
+	g.Start(t)
+	data = dialData(t, g)
+	data.Do((*transfer.Session).Unfence)
+	data.Expect("infra-guest status --wait >/dev/null; cat /root/data/runs", "run")
 }

@@ -57,8 +57,12 @@ func (s *session) backUp(ctx context.Context, request wire.Request) (wire.Result
 		spool: newSpool(ctx, s, request.MaxSpool), exclude: request.Exclude, excludeParents: patterns(request.Exclude).parents(),
 		changeTimes: changeTimes{keep: s.RecentEntries},
 	}
-	if err := s.resume(ctx); err != nil { // an earlier session may have left the services stopped
-		b.warnings.addf("%v", err)
+	if !request.Last() || !s.System.ProgramsStopped() { // an earlier session may have left the programs stopped
+		if err := s.resume(ctx); errors.Is(err, errRestarting) {
+			return wire.Result{}, err
+		} else if err != nil {
+			b.warnings.addf("%v", err)
+		}
 	}
 	result, err := b.run(ctx)
 	if err != nil {
@@ -71,7 +75,8 @@ func (s *session) backUp(ctx context.Context, request wire.Request) (wire.Result
 	return result, s.report()
 }
 
-// fail starts the services that a final backup has stopped, and returns the error for the requester.
+// fail starts the programs that a final backup has stopped, and returns the error for the requester. The
+// programs of a guest that is about to stop stay stopped.
 func (b *backup) fail(ctx context.Context, cause error) error {
 	var notResumed error
 	if b.request.Fence {
@@ -109,12 +114,13 @@ func (b *backup) measure(ctx context.Context) error {
 
 func (b *backup) run(ctx context.Context) (result wire.Result, err error) {
 	defer b.spool.close()
-	if !b.session.System.Fenced() && !b.request.Repeat { // a hook would wait forever for a stopped server
-		if err := b.session.runHook(ctx, b.request.Fence); err != nil {
+	// A hook would wait forever for a stopped server.
+	if system := b.session.System; !system.Fenced() && !system.ProgramsStopped() && !b.request.Repeat {
+		if err := b.session.runHook(ctx, b.request.Last()); err != nil {
 			return result, err
 		}
-		if b.request.Fence {
-			if err := b.session.System.ProtectImages(ctx); err != nil {
+		if b.request.Last() {
+			if err := system.ProtectImages(ctx); err != nil {
 				b.warnings.addf("%v", err)
 			}
 		}
@@ -132,6 +138,8 @@ func (b *backup) run(ctx context.Context) (result wire.Result, err error) {
 	method := b.regular
 	if b.request.Fence {
 		method = b.final
+	} else if b.request.Shutdown && !b.request.Repeat {
+		b.stopPrograms(ctx)
 	}
 	if result, err = method(ctx); errors.Is(err, errSpoolLost) {
 		clear(b.spool.copies)
@@ -208,6 +216,18 @@ func (b *backup) regular(ctx context.Context) (wire.Result, error) {
 	}
 }
 
+// stopPrograms lets the programs save what they keep in memory. They get their time even if the session
+// ends. A program that hangs is left to the fence or the pause.
+func (b *backup) stopPrograms(ctx context.Context) {
+	if b.session.System.Fenced() {
+		return
+	}
+	b.session.oweResume()
+	if err := b.session.System.StopPrograms(context.WithoutCancel(ctx)); err != nil {
+		b.warnings.addf("data that was only in memory may be missing: %v", err)
+	}
+}
+
 // final sends most changes while the guest still serves, and the rest behind a fence.
 func (b *backup) final(ctx context.Context) (wire.Result, error) {
 	if !b.session.System.Fenced() {
@@ -218,15 +238,8 @@ func (b *backup) final(ctx context.Context) (wire.Result, error) {
 		if _, err := b.streamAll(ctx, spoolAll); err != nil {
 			return wire.Result{}, err
 		}
-		b.session.oweResume()
-		stop := b.session.System.StopServices
-		if b.request.Shutdown {
-			stop = b.session.System.StopPrograms
-		}
-		if err := stop(ctx); err != nil { // the fence stops a service that hangs
-			b.warnings.addf("data that was only in memory may be missing: %v", err)
-		}
 	}
+	b.stopPrograms(ctx)
 	id, err := b.session.System.Fence(ctx, b.request.Paths, b.session.visitor(ctx))
 	if err != nil {
 		return wire.Result{}, err

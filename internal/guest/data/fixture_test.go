@@ -91,13 +91,13 @@ func (s *system) Fenced() bool                  { return s.fence != "" }
 func (s *system) Unfence(context.Context) error { s.fence = ""; return nil }
 func (s *system) Kill(context.Context) error    { return errors.ErrUnsupported }
 
-func (s *system) StartServices(context.Context) error { s.stopped = false; return nil }
+func (s *system) StartPrograms(context.Context) (bool, error) { s.stopped = false; return false, nil }
+
+func (s *system) ProgramsStopped() bool { return s.stopped }
 
 func (s *system) ProtectImages(context.Context) error { return nil }
 
-func (s *system) StopPrograms(ctx context.Context) error { return s.StopServices(ctx) }
-
-func (s *system) StopServices(context.Context) error {
+func (s *system) StopPrograms(context.Context) error {
 	if s.stopped = true; s.onStop != nil {
 		return s.onStop()
 	}

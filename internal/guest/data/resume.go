@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
@@ -30,16 +31,23 @@ func (s *session) oweResume() {
 }
 
 func (s *session) owesResume() bool {
-	return s.resumeOwed || exists(filepath.Join(s.State, resumeFile))
+	return s.resumeOwed || s.System.ProgramsStopped() || exists(filepath.Join(s.State, resumeFile))
 }
 
-// resume starts the stopped services if that is owed and the guest is not fenced, even if the session has ended.
+var errRestarting = wire.Failf(wire.Restarting, "the guest restarts and runs its user data again, because its programs have exited")
+
+// resume starts the stopped programs if that is owed and the guest is not fenced, even if the session has ended.
+// If it returns errRestarting, the first session after the restart runs the hook.
 func (s *session) resume(ctx context.Context) error {
 	if !s.owesResume() || s.System.Fenced() {
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx)
-	if err := errors.Join(s.System.StartServices(ctx), s.runResumeHook(ctx)); err != nil {
+	restarting, err := s.System.StartPrograms(ctx)
+	if restarting {
+		return errRestarting
+	}
+	if err := errors.Join(err, s.runResumeHook(ctx)); err != nil {
 		return err
 	}
 	s.resumeOwed = false
@@ -77,6 +85,8 @@ func (s *session) unfence(ctx context.Context) error {
 	if err := s.System.Unfence(ctx); err != nil {
 		return err
 	}
-	_ = s.resume(ctx) // a broken hook must not block an abort; each later backup tries it again and reports it
-	return nil
+	if err := s.resume(ctx); errors.Is(err, errRestarting) {
+		return err
+	}
+	return nil // a broken hook must not block an abort; each later backup tries it again and reports it
 }

@@ -115,3 +115,23 @@ func TestFinalBackupHasWhatServicesSaveAtShutdown(t *testing.T) {
 	m.session(func(s *transfer.Session) { require.NoError(t, s.Unfence(t.Context())) })
 	require.False(t, m.stopped)
 }
+
+// A hook that writes a dump fails once its server has stopped, so it must not run again.
+func TestProgramsStayStoppedBetweenLastBackups(t *testing.T) {
+	t.Parallel()
+	m, r := newMachine(t), newRepo(t)
+	m.write("/srv/file", nil)
+	m.hook("echo $INFRA_BACKUP >>calls")
+	m.program(data.ResumeHook, "echo resume >>calls")
+	o := options("/srv")
+	o.Shutdown = true
+	for _, o.Fence = range []bool{false, false, true} {
+		_, err := m.tryBackup(r, o)
+		require.NoError(t, err)
+		require.True(t, m.stopped)
+		require.Equal(t, o.Fence, m.Fenced())
+	}
+	calls, err := os.ReadFile(m.path("/calls"))
+	require.NoError(t, err)
+	require.Equal(t, "final\n", string(calls))
+}

@@ -14,7 +14,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/control"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/owners"
-	"socialweb.computer/infra-apiserver/internal/guest/prepare"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/runner"
 )
@@ -28,11 +27,14 @@ type System interface {
 	Pause(ctx context.Context, limit time.Duration) (resume func() error, err error)
 	// ProtectImages adds the images of a Compose project to its data if their registry has dropped them.
 	ProtectImages(ctx context.Context) error
-	StopServices(ctx context.Context) error
-	StartServices(ctx context.Context) error
-	// StopPrograms asks all of the user's programs to exit, and waits for at most guest.ShutdownTimeout.
-	// A Compose project stops before that, within its own grace periods.
+	// StopPrograms asks all of the user's programs to exit, and waits for them. A Compose project stops
+	// first, within its own grace periods.
 	StopPrograms(ctx context.Context) error
+	// ProgramsStopped is true from StopPrograms until StartPrograms or the guest's next start.
+	ProgramsStopped() bool
+	// StartPrograms starts what StopPrograms has stopped. If systemd cannot do that, the guest restarts
+	// and runs its user data again.
+	StartPrograms(ctx context.Context) (restarting bool, err error)
 	Fence(ctx context.Context, paths []string, visited func()) (string, error)
 	FenceID(ctx context.Context, visited func()) (string, error)
 	Fenced() bool
@@ -86,23 +88,10 @@ func (thisGuest) ProtectImages(ctx context.Context) error {
 	return runner.New().ProtectImages(ctx)
 }
 
-func (thisGuest) StopPrograms(ctx context.Context) error {
-	failure := prepare.StopProject(ctx)
-	ctx, cancel := context.WithTimeout(ctx, guest.ShutdownTimeout)
-	defer cancel()
-	return errors.Join(failure, freeze.Terminate(ctx, prepare.StopAllServices))
-}
-
-func (thisGuest) StopServices(ctx context.Context) error {
-	failure := prepare.StopProject(ctx)
-	return errors.Join(failure, prepare.StopServices(ctx))
-}
-
-func (thisGuest) StartServices(ctx context.Context) error { return prepare.StartServices(ctx) }
-func (thisGuest) Fenced() bool                            { return freeze.Fenced() }
-func (thisGuest) Unfence(ctx context.Context) error       { return freeze.Unfence(ctx) }
-func (thisGuest) Kill(ctx context.Context) error          { return freeze.Kill(ctx) }
-func (thisGuest) Names() (owners.Names, error)            { return owners.ReadNames() }
+func (thisGuest) Fenced() bool                      { return freeze.Fenced() }
+func (thisGuest) Unfence(ctx context.Context) error { return freeze.Unfence(ctx) }
+func (thisGuest) Kill(ctx context.Context) error    { return freeze.Kill(ctx) }
+func (thisGuest) Names() (owners.Names, error)      { return owners.ReadNames() }
 
 func (thisGuest) Space(dir string) (free, total int64) {
 	var st unix.Statfs_t

@@ -15,10 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
 )
 
-// These files are below /dev, which is the only file system that every kind of guest keeps in memory.
-// They therefore disappear when the guest restarts, and they can be written when the disk is full.
 const (
-	stateDir   = "/dev/.infra-guest"
+	stateDir   = guest.MemoryDir
 	lockFile   = stateDir + "/lock"
 	recordFile = guest.FreezeRecord
 )

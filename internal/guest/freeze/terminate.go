@@ -17,14 +17,16 @@ import (
 // unmanaged matches the control groups of the processes that user data and logins have started.
 var unmanaged = regexp.MustCompile(`(?m):/(system\.slice/infra-guest\.service|user\.slice/.*)$`)
 
-// Terminate sends SIGTERM to the user's programs, and waits until they have exited or ctx ends. Under systemd, it
-// leaves the services to stopUnits, so that each stops in its own way and is not restarted.
-func Terminate(ctx context.Context, stopUnits func(context.Context) error) error {
+// Terminate sends SIGTERM to the user's programs, and waits for at most guest.ShutdownTimeout until they have exited.
+// Under systemd, it leaves the services to stopUnits, so that each stops in its own way and is not restarted.
+//
+// Terminate calls ending before it signals a program that systemd cannot start again.
+func Terminate(ctx context.Context, ending func(), stopUnits func(context.Context) error) error {
 	s, err := findScope()
 	if err != nil {
 		return err
 	}
-	abandoned, err := abandonRunningUserData(ctx)
+	abandoned, err := abandonRunningUserData(ctx, ending)
 	if err != nil {
 		return err
 	}
@@ -36,23 +38,29 @@ func Terminate(ctx context.Context, stopUnits func(context.Context) error) error
 		isUserData := p.parent == s.agent && p.group == p.PID
 		return isUserData && !abandoned || s.systemd && !unmanaged.MatchString(procFile(p.PID, "cgroup"))
 	})
+	if len(targets) > 0 {
+		ending()
+	}
 	for _, p := range targets {
 		err = errors.Join(err, send(p.PID, syscall.SIGTERM), p.hangUp(), send(p.PID, syscall.SIGCONT))
 	}
+	waiting, cancel := context.WithTimeout(ctx, guest.ShutdownTimeout)
+	defer cancel()
 	if s.systemd {
 		err = errors.Join(err, stopUnits(ctx))
 	}
-	return errors.Join(err, awaitExit(ctx, targets))
+	return errors.Join(err, awaitExit(waiting, targets))
 }
 
 // abandonRunningUserData is like abandonUserData for a guest without a fence, which the agent requires for a moment.
-func abandonRunningUserData(ctx context.Context) (bool, error) {
+func abandonRunningUserData(ctx context.Context, ending func()) (bool, error) {
 	if phase, err := control.Phase(); phase != guest.Running || err != nil {
 		return err == nil, err
 	}
 	var abandoned bool
 	_, err := Fence(ctx, nil, func() {})
 	if err == nil {
+		ending()
 		abandoned, err = abandonUserData()
 	}
 	return abandoned, errors.Join(err, Unfence(context.WithoutCancel(ctx)))

@@ -4,7 +4,7 @@
 //
 // [Begin] starts a detached process that calls [Run]. That process runs the script, and then stops the
 // units and processes that the script has started. The units stay stopped, even after a reboot, until
-// [Start] is called for the guest's configuration. [StopServices] stops them again for the final backup.
+// [Start] is called for the guest's configuration. [StopServices] stops all units for the guest's last backup.
 //
 // All state is in guest.PrepareDir, because the running agent can be from an earlier release.
 package prepare
@@ -110,6 +110,16 @@ func Start(ctx context.Context, s *setup.Setup) error {
 		s.Report(err)
 	}
 	r.Released = true
+	return r.save()
+}
+
+// Repeat makes the next call of Start start the script's units again, as it does in a new guest.
+func Repeat() error {
+	r, err := readRecord()
+	if err != nil || !r.Released {
+		return err
+	}
+	r.Released = false
 	return r.save()
 }
 

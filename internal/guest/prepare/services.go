@@ -28,21 +28,6 @@ const (
 	changeTimeout = 2 * time.Minute
 )
 
-// StopServices shuts down the units that the script has started, so that they save what they keep in memory.
-func StopServices(ctx context.Context) error {
-	r, err := readRecord()
-	if err != nil || !r.Released || len(r.Units) == 0 {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	now, err := recordActiveUnits(ctx)
-	if err != nil {
-		return err
-	}
-	return systemctl(ctx, "stop", slices.DeleteFunc(r.Units, func(name string) bool { return !slices.Contains(now.active, name) }))
-}
-
 // StopProject stops a Compose project, if the guest has one. It must stop before Docker does, which would
 // ignore the dependencies of its services.
 func StopProject(ctx context.Context) error {
@@ -58,19 +43,26 @@ func StopProject(ctx context.Context) error {
 	return systemctl(ctx, "stop", []string{project.Unit})
 }
 
-// StopAllServices is like StopServices for all units that the guest does not require to stay reachable. Transient
-// units come last, because Docker stops its containers in their own way, and would otherwise restart them.
-func StopAllServices(ctx context.Context) error {
+// StopServices shuts down all units that the guest does not require to stay reachable, so that they save what they keep
+// in memory. Transient units come last, because Docker stops its containers in their own way, and would otherwise restart them.
+//
+// StartServices cannot start a transient unit again. If the guest has one, StopServices first calls ending.
+func StopServices(ctx context.Context, ending func()) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
 	now, err := recordActiveUnits(ctx)
 	if err != nil {
 		return err
 	}
-	lasting, _ := now.startedSince(&units{}, &units{})
+	lasting, transient := now.startedSince(&units{}, &units{})
+	if len(transient) > 0 {
+		ending()
+	}
 	failure := systemctl(ctx, "stop", lasting)
 	if now, err = readUnits(ctx, capture); err != nil {
 		return cmp.Or(failure, err)
 	}
-	_, transient := now.startedSince(&units{}, &units{})
+	_, transient = now.startedSince(&units{}, &units{})
 	return errors.Join(failure, systemctl(ctx, "stop", transient))
 }
 

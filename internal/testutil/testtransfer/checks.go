@@ -92,11 +92,12 @@ func (g *Guest) CheckPauseAndFence() string {
 	}
 	awaitWrite()
 
-	options.Fence = true
-	first := g.Backup(options).FenceID
+	first := g.Fence(options.Paths...)
 	g.Do((*transfer.Session).Unfence)
 	awaitWrite()
 
+	g.Fence(options.Paths...) // Otherwise the final backup would end the writer.
+	options.Fence = true
 	final := g.Backup(options)
 	if id := g.FenceID(); id != final.FenceID || id == first {
 		g.t.Errorf("the fence's ID is %q, want %q, which must differ from %q", id, final.FenceID, first)

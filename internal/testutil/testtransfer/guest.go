@@ -119,6 +119,16 @@ func (g *Guest) Restore(backup transfer.BackupResult) (result transfer.RestoreRe
 	return result
 }
 
+// Fence fences the guest without ending its programs, and returns the fence's ID.
+func (g *Guest) Fence(paths ...string) (id string) {
+	g.t.Helper()
+	g.Do(func(s *transfer.Session, ctx context.Context) (err error) {
+		id, err = s.Fence(ctx, paths)
+		return err
+	})
+	return id
+}
+
 // FenceID returns the ID of the guest's fence, or "" if no fence holds.
 func (g *Guest) FenceID() (id string) {
 	g.t.Helper()

@@ -37,14 +37,17 @@ type Request struct {
 	MaxPause time.Duration `json:"maxPause,omitempty"`
 	// MaxSpool limits the bytes that a backup copies to the guest's disk, because the host has no more room. It is optional.
 	MaxSpool *int64 `json:"maxSpool,omitempty"`
-	// Fence makes a backup fence the guest before the last scan.
+	// Fence makes a backup end the guest's programs, and fence the guest before the last scan.
 	Fence bool `json:"fence,omitempty"`
-	// Shutdown makes the guest ask its programs to exit before that fence.
+	// Shutdown makes a backup end the guest's programs, even without Fence.
 	Shutdown bool `json:"shutdown,omitempty"`
 	// Repeat means that the preceding backup referred to blobs that the requester lacks. The guest
 	// skips the hook, ignores its cache and offers every blob.
 	Repeat bool `json:"repeat,omitempty"`
 }
+
+// Last reports whether the guest's programs end for this backup.
+func (r *Request) Last() bool { return r.Fence || r.Shutdown }
 
 // Result ends an operation that succeeded.
 type Result struct {
@@ -75,6 +78,7 @@ const (
 	NoSpace     Reason = "NoSpace"
 	Configured  Reason = "Configured"
 	Mismatch    Reason = "Mismatch"
+	Restarting  Reason = "Restarting"
 )
 
 // Error ends an operation that failed, and also ends the stream.

@@ -3,6 +3,7 @@ package backuptest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,13 @@ type Guest struct {
 	// FenceID is not empty while the guest is fenced. To simulate a restart, clear it.
 	FenceID string
 	Killed  bool
+	// ProgramsEnded is true from a last backup until the guest restarts. Only a guest with Unmanaged sets it.
+	ProgramsEnded bool
+	// Unmanaged means that the user data starts programs outside systemd. Restarts counts the restarts that they require.
+	Unmanaged bool
+	Restarts  int
+	// UserData is the phase of a guest that HasUserData. The default is guest.Done.
+	UserData guest.Phase
 	// Inconsistent, OutsideLinks and Warning become the fields of the same names in each BackupResult.
 	Inconsistent string
 	OutsideLinks []string
@@ -68,7 +76,18 @@ type Guest struct {
 }
 
 // Running reports whether the guest's processes can change its files.
-func (g *Guest) Running() bool { return g.HasUserData && g.FenceID == "" && !g.Killed }
+func (g *Guest) Running() bool {
+	return g.HasUserData && g.FenceID == "" && !g.Killed && !g.ProgramsEnded
+}
+
+func (g *Guest) resume() error {
+	if !g.ProgramsEnded || g.FenceID != "" {
+		return nil
+	}
+	g.ProgramsEnded, g.UserData = false, guest.Running
+	g.Restarts++
+	return transfer.ErrRestarting
+}
 
 func (g *Guest) before(ctx context.Context, method string) error {
 	if g.Before != nil {
@@ -79,9 +98,12 @@ func (g *Guest) before(ctx context.Context, method string) error {
 	return ctx.Err()
 }
 
-// Configured implements backup.Guest.
-func (g *Guest) Configured(ctx context.Context) (bool, error) {
-	return g.HasUserData, g.before(ctx, "Configured")
+// Phase implements backup.Guest.
+func (g *Guest) Phase(ctx context.Context) (guest.Phase, error) {
+	if !g.HasUserData {
+		return guest.Unconfigured, g.before(ctx, "Phase")
+	}
+	return cmp.Or(g.UserData, guest.Done), g.before(ctx, "Phase")
 }
 
 // Prepare implements backup.Guest.
@@ -117,6 +139,11 @@ func (g *Guest) Backup(ctx context.Context, store transfer.Store, o transfer.Bac
 	if err := g.before(ctx, "Backup"); err != nil {
 		return r, err
 	}
+	if !o.Fence && !o.Shutdown {
+		if err := g.resume(); err != nil {
+			return r, err
+		}
+	}
 	g.MaxSpool = o.MaxSpool
 	files := map[string]string{}
 	for _, path := range o.Paths {
@@ -129,6 +156,9 @@ func (g *Guest) Backup(ctx context.Context, store transfer.Store, o transfer.Bac
 		default:
 			r.Missing = append(r.Missing, path)
 		}
+	}
+	if (o.Fence || o.Shutdown) && g.Unmanaged && g.FenceID == "" {
+		g.ProgramsEnded = true
 	}
 	if o.Fence {
 		g.fence()
@@ -258,11 +288,11 @@ func (g *Guest) FenceState(ctx context.Context) (string, error) {
 
 // Unfence implements backup.Guest.
 func (g *Guest) Unfence(ctx context.Context) error {
-	err := g.before(ctx, "Unfence")
-	if err == nil {
-		g.FenceID = ""
+	if err := g.before(ctx, "Unfence"); err != nil {
+		return err
 	}
-	return err
+	g.FenceID = ""
+	return g.resume()
 }
 
 // Kill implements backup.Guest.

@@ -1,0 +1,60 @@
+package backup
+
+import (
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func power(state v1alpha1.PowerState) func(*v1alpha1.ComputeContract) {
+	return func(c *v1alpha1.ComputeContract) {
+		c.Spec.PowerState = state
+		c.Generation++
+	}
+}
+
+func TestProgramsStayEndedUntilTheStopIsCanceled(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "first")
+	a.Unmanaged, a.Files[dataPath] = true, "last"
+	w.change("a", power(v1alpha1.PowerStopped), condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonBackingUp))
+	w.equal("the newest backup", w.newest(), "1:last")
+	w.equal("ended, fence", []any{a.ProgramsEnded, a.FenceID}, []any{true, ""})
+
+	w.change("a", condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonPowerPending))
+	w.restart()
+	w.wait(0)
+	w.wait(2 * time.Hour)
+	w.equal("restarts while the host is slow", a.Restarts, 0)
+
+	w.change("a", power(v1alpha1.PowerRunning))
+	w.wait(restartInterval)
+	w.equal("runs, restarts", []any{a.Running(), a.Restarts}, []any{true, 1})
+	w.want("a", v1alpha1.ConditionConfigured, v1alpha1.ReasonUserDataRuns)
+}
+
+func TestRestartAfterAnAbortIsAFailureOnlyIfItLasts(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "rows")
+	a.Unmanaged = true
+	w.change("a", role(v1alpha1.DataFenced))
+	w.edit("a", role(v1alpha1.DataActive))
+	_, err := w.r.Reconcile(t.Context(), Key{Name: "a"})
+	w.equal("error, restarts", []any{err, a.Restarts}, []any{nil, 1})
+	delete(w.guests, "a")
+	w.wait(time.Minute)
+	w.want("a", backedUp, v1alpha1.ReasonFenced)
+	w.equal("counts as fenced", compute.MayBeFenced(w.get("a")), true)
+	w.wait(restartTimeout)
+	w.want("a", backedUp, v1alpha1.ReasonGuestUnreachable)
+
+	w.guests["a"] = a
+	w.wait(time.Minute)
+	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
+	w.want("a", v1alpha1.ConditionConfigured, v1alpha1.ReasonUserDataRuns)
+	w.equal("runs, restarts, counts as fenced", []any{a.Running(), a.Restarts, compute.MayBeFenced(w.get("a"))}, []any{true, 1, false})
+}
