@@ -80,8 +80,13 @@ func (g *guest) close() {
 	g.cancel()
 }
 
-// dial connects to a port. If the SSH connection turns out to be broken, dial logs in once more.
+// dial connects to an HTTP service. The service sees the gateway as a local proxy, whose headers name the client.
 func (g *guest) dial(ctx context.Context, port int) (net.Conn, error) {
+	return g.dialWith(ctx, (*client.Client).DialPort, port)
+}
+
+// dialWith connects to a port. If the SSH connection turns out to be broken, it logs in once more.
+func (g *guest) dialWith(ctx context.Context, dial func(*client.Client, context.Context, int) (net.Conn, error), port int) (net.Conn, error) {
 	for retried := false; ; retried = true {
 		c := g.connect()
 		if c == nil {
@@ -97,7 +102,7 @@ func (g *guest) dial(ctx context.Context, port int) (net.Conn, error) {
 		} else if c.err != nil {
 			return nil, c.err
 		}
-		conn, err := c.client.DialPort(ctx, port)
+		conn, err := dial(c.client, ctx, port)
 		if !errors.Is(err, client.ErrUnreachable) || ctx.Err() != nil || retried {
 			return conn, err
 		}

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"socialweb.computer/infra-apiserver/internal/gateway/proxy"
+	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/tcproute"
 )
 
@@ -22,6 +23,6 @@ func (g *Gateway) forwardTCP(ctx context.Context, server *proxy.Server, listen i
 		if _, refusal := g.open(ctx, s); refusal != nil {
 			return nil, refusal
 		}
-		return s.guest.dial(ctx, int(s.route.Port))
+		return s.guest.dialWith(ctx, (*guestclient.Client).DialPublicPort, int(s.route.Port))
 	})
 }

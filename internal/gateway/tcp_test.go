@@ -98,6 +98,16 @@ func echoTCP(conn *net.TCPConn) { _, _ = io.Copy(conn, struct{ io.Reader }{conn}
 
 func withDefaults(*Gateway) {}
 
+// The service listens only on 127.0.0.1, as Redis and PostgreSQL do by default.
+func TestPublicClientDoesNotArriveAsLocalhost(t *testing.T) {
+	p := startWithPort(t, func(conn *net.TCPConn) { _, _ = io.WriteString(conn, conn.RemoteAddr().String()) }, withDefaults)
+	seen, err := io.ReadAll(p.connect())
+	require.NoError(t, err)
+	source, err := netip.ParseAddrPort(string(seen))
+	require.NoError(t, err)
+	require.NotEqual(t, "127.0.0.1", source.Addr().String())
+}
+
 func TestServerSpeaksFirstAndAnswersAHalfClosedClient(t *testing.T) {
 	p := startWithPort(t, func(conn *net.TCPConn) {
 		_, _ = io.WriteString(conn, "hello\n")

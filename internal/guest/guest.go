@@ -13,6 +13,10 @@ const Path = BinDir + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:
 // ShutdownTimeout is how long the programs of a guest that ends may take to save their data and exit.
 const ShutdownTimeout = 30 * time.Second
 
+// PublicOriginator is the originator of a forwarded connection (RFC 4254, section 7.2) whose client can be anyone.
+// The agent connects from an address that services do not trust as local.
+const PublicOriginator = "public"
+
 // Phase is the progress of a guest's user data.
 type Phase string
 

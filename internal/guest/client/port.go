@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
 // openTimeout is how long a guest may leave a request for a port unanswered before it loses its
@@ -19,16 +21,25 @@ const openTimeout = 5 * time.Minute
 // context limits only the attempt to connect. The connection does not support deadlines. An error
 // wraps ErrPortClosed or ErrUnreachable.
 func (c *Client) DialPort(ctx context.Context, port int) (net.Conn, error) {
-	conn, err := c.forward(ctx, "127.0.0.1", port)
+	return c.dialLoopback(ctx, "127.0.0.1", port)
+}
+
+// DialPublicPort is like DialPort for a client that can be anyone. The service does not see it as 127.0.0.1.
+func (c *Client) DialPublicPort(ctx context.Context, port int) (net.Conn, error) {
+	return c.dialLoopback(ctx, guest.PublicOriginator, port)
+}
+
+func (c *Client) dialLoopback(ctx context.Context, originator string, port int) (net.Conn, error) {
+	conn, err := c.forward(ctx, originator, "127.0.0.1", port)
 	if errors.Is(err, ErrPortClosed) {
-		return c.forward(ctx, "::1", port)
+		return c.forward(ctx, originator, "::1", port)
 	}
 	return conn, err
 }
 
 // forward opens a direct-tcpip channel (RFC 4254, section 7.2). Its goroutines exit at the latest when
 // the connection is closed.
-func (c *Client) forward(ctx context.Context, host string, port int) (net.Conn, error) {
+func (c *Client) forward(ctx context.Context, originator, host string, port int) (net.Conn, error) {
 	opened, failed := make(chan net.Conn), make(chan error, 1)
 	go func() {
 		unanswered := time.AfterFunc(openTimeout, func() { _ = c.ssh.Close() })
@@ -37,7 +48,7 @@ func (c *Client) forward(ctx context.Context, host string, port int) (net.Conn, 
 			Port       uint32
 			Originator string
 			OriginPort uint32
-		}{host, uint32(port), "127.0.0.1", 0}))
+		}{host, uint32(port), originator, 0}))
 		unanswered.Stop()
 		if err != nil {
 			failed <- err

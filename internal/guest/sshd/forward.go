@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
 // These are the messages of RFC 4254, section 7.
@@ -38,8 +40,28 @@ func (c *connection) forward(channel ssh.NewChannel) {
 		_ = channel.Reject(ssh.ConnectionFailed, "invalid address")
 		return
 	}
-	conn, err := net.Dial("tcp", listenAddress{to.Host, to.Port}.String()) //nolint:noctx // the kernel's connect timeout applies
+	var dialer net.Dialer
+	if to.Originator == guest.PublicOriginator {
+		own, _ := net.InterfaceAddrs() // without them, the source is that of a guest without a network
+		dialer.LocalAddr = &net.TCPAddr{IP: publicSource(net.ParseIP(to.Host), own)}
+	}
+	conn, err := dialer.Dial("tcp", listenAddress{to.Host, to.Port}.String()) // the kernel's connect timeout applies
 	connect(channel, conn, err)
+}
+
+// publicSource chooses the address from which a public client reaches a service on the loopback interface.
+// Redis and initdb trust loopback addresses by default, so it is another address of the guest if there is one.
+func publicSource(service net.IP, own []net.Addr) net.IP {
+	isIPv4 := service.To4() != nil
+	for _, address := range own {
+		if n, ok := address.(*net.IPNet); ok && n.IP.IsGlobalUnicast() && (n.IP.To4() != nil) == isIPv4 {
+			return n.IP
+		}
+	}
+	if isIPv4 {
+		return net.IPv4(127, 0, 0, 2)
+	}
+	return net.IPv6loopback
 }
 
 // connect forwards data between a channel and conn. If err reports that dialing failed, connect
