@@ -24,7 +24,7 @@ func main() {
 		socialweb.MarketRfp{}, socialweb.MarketRfp_Size{}, socialweb.MarketRfp_Port{}, socialweb.MarketBid{}, socialweb.MarketBid_Price{},
 		socialweb.MarketAward{}, socialweb.MarketAward_Release{}, socialweb.MarketReceipt{}, socialweb.MarketReceipt_Endpoint{},
 		socialweb.MarketAward_Subject{}, socialweb.MarketExecutor{}, socialweb.MarketAward_Power{}, socialweb.MarketReceipt_Stop{},
-		socialweb.MarketReceipt_Disk{},
+		socialweb.MarketReceipt_Disk{}, socialweb.MarketReceipt_Absence{},
 	)
 	if err != nil {
 		log.Fatalf("cborgen: %v", err)

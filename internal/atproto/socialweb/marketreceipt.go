@@ -14,8 +14,10 @@ func init() {
 }
 
 type MarketReceipt struct {
-	LexiconTypeID string                    `json:"$type" cborgen:"$type,const=computer.socialweb.market.receipt"`
-	Bid           *comatproto.RepoStrongRef `json:"bid" cborgen:"bid"`
+	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.market.receipt"`
+	// absence: Present if 'endsAt' is a notice to a requester that appears to be gone.
+	Absence *MarketReceipt_Absence    `json:"absence,omitempty" cborgen:"absence,omitempty"`
+	Bid     *comatproto.RepoStrongRef `json:"bid" cborgen:"bid"`
 	// claimant: A random identifier of the installation that claimed the award. Other installations of the bidder's account ignore the award.
 	Claimant string `json:"claimant" cborgen:"claimant"`
 	// createdAt: When the award was claimed, according to the bidder. It is informational only.
@@ -43,6 +45,14 @@ type MarketReceipt struct {
 	State string `json:"state" cborgen:"state"`
 	// stop: Present while a held guest is not running and its disk is kept.
 	Stop *MarketReceipt_Stop `json:"stop,omitempty" cborgen:"stop,omitempty"`
+}
+
+// MarketReceipt_Absence is a "absence" in the computer.socialweb.market.receipt schema.
+type MarketReceipt_Absence struct {
+	// heartbeat: The 'refreshedAt' of the last heartbeat that the bidder has read during the notice. Any other heartbeat restarts or withdraws the notice.
+	Heartbeat *string `json:"heartbeat,omitempty" cborgen:"heartbeat,omitempty"`
+	// unreachableSince: Present while the bidder cannot read the requester's current award and heartbeat. Even after 'endsAt', the guest is then kept until the offering's 'keepUnreachableSeconds' have passed since this time.
+	UnreachableSince *string `json:"unreachableSince,omitempty" cborgen:"unreachableSince,omitempty"`
 }
 
 // MarketReceipt_Disk is a "disk" in the computer.socialweb.market.receipt schema.

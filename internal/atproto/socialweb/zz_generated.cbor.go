@@ -7495,7 +7495,11 @@ func (t *MarketReceipt) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 16
+	fieldCount := 17
+
+	if t.Absence == nil {
+		fieldCount--
+	}
 
 	if t.Disk == nil {
 		fieldCount--
@@ -7733,6 +7737,25 @@ func (t *MarketReceipt) MarshalCBOR(w io.Writer) error {
 			if _, err := cw.WriteString(string(*t.Reason)); err != nil {
 				return err
 			}
+		}
+	}
+
+	// t.Absence (socialweb.MarketReceipt_Absence) (struct)
+	if t.Absence != nil {
+
+		if len("absence") > 1000000 {
+			return xerrors.Errorf("Value in field \"absence\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("absence"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("absence")); err != nil {
+			return err
+		}
+
+		if err := t.Absence.MarshalCBOR(cw); err != nil {
+			return err
 		}
 	}
 
@@ -8149,6 +8172,26 @@ func (t *MarketReceipt) UnmarshalCBOR(r io.Reader) (err error) {
 
 					t.Reason = (*string)(&sval)
 				}
+			}
+			// t.Absence (socialweb.MarketReceipt_Absence) (struct)
+		case "absence":
+
+			{
+
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+					t.Absence = new(MarketReceipt_Absence)
+					if err := t.Absence.UnmarshalCBOR(cr); err != nil {
+						return xerrors.Errorf("unmarshaling t.Absence pointer: %w", err)
+					}
+				}
+
 			}
 			// t.Claimant (string) (string)
 		case "claimant":
@@ -9572,6 +9615,187 @@ func (t *MarketReceipt_Disk) UnmarshalCBOR(r io.Reader) (err error) {
 						t.SshHostKeys[i] = string(sval)
 					}
 
+				}
+			}
+
+		default:
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(r, func(cid.Cid) {}); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+func (t *MarketReceipt_Absence) MarshalCBOR(w io.Writer) error {
+	if t == nil {
+		_, err := w.Write(cbg.CborNull)
+		return err
+	}
+
+	cw := cbg.NewCborWriter(w)
+	fieldCount := 2
+
+	if t.Heartbeat == nil {
+		fieldCount--
+	}
+
+	if t.UnreachableSince == nil {
+		fieldCount--
+	}
+
+	if _, err := cw.Write(cbg.CborEncodeMajorType(cbg.MajMap, uint64(fieldCount))); err != nil {
+		return err
+	}
+
+	// t.Heartbeat (string) (string)
+	if t.Heartbeat != nil {
+
+		if len("heartbeat") > 1000000 {
+			return xerrors.Errorf("Value in field \"heartbeat\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("heartbeat"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("heartbeat")); err != nil {
+			return err
+		}
+
+		if t.Heartbeat == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Heartbeat) > 1000000 {
+				return xerrors.Errorf("Value in field t.Heartbeat was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Heartbeat))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Heartbeat)); err != nil {
+				return err
+			}
+		}
+	}
+
+	// t.UnreachableSince (string) (string)
+	if t.UnreachableSince != nil {
+
+		if len("unreachableSince") > 1000000 {
+			return xerrors.Errorf("Value in field \"unreachableSince\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("unreachableSince"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("unreachableSince")); err != nil {
+			return err
+		}
+
+		if t.UnreachableSince == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.UnreachableSince) > 1000000 {
+				return xerrors.Errorf("Value in field t.UnreachableSince was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.UnreachableSince))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.UnreachableSince)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *MarketReceipt_Absence) UnmarshalCBOR(r io.Reader) (err error) {
+	*t = MarketReceipt_Absence{}
+
+	cr := cbg.NewCborReader(r)
+
+	maj, extra, err := cr.ReadHeader()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+	}()
+
+	if maj != cbg.MajMap {
+		return fmt.Errorf("cbor input should be of type map")
+	}
+
+	if extra > cbg.MaxLength {
+		return fmt.Errorf("MarketReceipt_Absence: map struct too large (%d)", extra)
+	}
+
+	n := extra
+
+	nameBuf := make([]byte, 16)
+	for i := uint64(0); i < n; i++ {
+		nameLen, ok, err := cbg.ReadFullStringIntoBuf(cr, nameBuf, 1000000)
+		if err != nil {
+			return err
+		}
+
+		if !ok {
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(cr, func(cid.Cid) {}); err != nil {
+				return err
+			}
+			continue
+		}
+
+		switch string(nameBuf[:nameLen]) {
+		// t.Heartbeat (string) (string)
+		case "heartbeat":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Heartbeat = (*string)(&sval)
+				}
+			}
+			// t.UnreachableSince (string) (string)
+		case "unreachableSince":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.UnreachableSince = (*string)(&sval)
 				}
 			}
 

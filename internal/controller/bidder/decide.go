@@ -106,7 +106,7 @@ func (s *Observed) run() *Decision {
 	if r.State == market.ReceiptHeld && s.Deployment.Status.DiagnosticCode == codeIdentityUsed {
 		return &Decision{Delete: true} // the ledger shows that the guest was already deleted
 	}
-	if n := s.syncReceipt(r.EndsAt, r.Reason); n.Receipt != nil {
+	if n := s.syncReceipt(r.EndsAt, r.Reason, r.Absence); n.Receipt != nil {
 		return &n
 	}
 	next, _ := s.nextEnd()
@@ -115,7 +115,7 @@ func (s *Observed) run() *Decision {
 		// The receipt must become final first. Otherwise the claim would get a new deployment.
 		return new(s.setState(market.ReceiptFailed, next.reason))
 	case due, s.Deployment.Status.Phase == v1alpha1.DeploymentFailed:
-		return new(s.end(1))
+		return new(s.end())
 	}
 	return nil
 }
@@ -141,16 +141,15 @@ func (s *Observed) decideForeignClaim() Decision {
 		return Decision{ReadRequester: true}
 	}
 	if award := s.Remote.Award; award != nil && award.Value.Release != nil {
-		return s.end(1)
+		return s.end()
 	}
 	// Normally, the bidder announces a guest's deletion in the receipt. Here it deletes the guest
 	// without that notice, because another installation owns the receipt.
-	why, timeout := s.livenessProblem(s.Remote)
-	switch {
-	case why == "":
+	switch a := s.absenceOf(s.Remote); {
+	case a.cause == notAbsent:
 		return Decision{}
-	case s.Now.Sub(s.Remote.Since) >= timeout:
-		return s.end(absentFactor)
+	case s.Now.Sub(s.Remote.Since) >= a.timeout:
+		return s.endAbandoned()
 	}
 	return Decision{RequeueAt: s.Now.Add(noticeInterval)}
 }

@@ -139,5 +139,5 @@ func (r *requestReconciler) stopIfReleased(ctx context.Context, k Key, o *v1alph
 	if err != nil || award == nil || award.Value.Release == nil || award.Value.Bid == nil {
 		return err
 	}
-	return r.deleteDeployment(ctx, k, d, (&Observed{Offer: o, Deployment: d}).end(1).KeepSeconds, true)
+	return r.deleteDeployment(ctx, k, d, (&Observed{Offer: o, Deployment: d}).end().KeepSeconds, true)
 }

@@ -19,10 +19,6 @@ import (
 // a receipt's keptUntil from that time or an earlier one. The provider therefore keeps the disk for
 // at least as long as the receipt promises.
 
-// absentFactor multiplies the disk's retention period if a guest ends because its requester is
-// gone.
-const absentFactor = 7
-
 // canKeep reports whether a hosting controller has confirmed that the offer's provider keeps disks.
 func canKeep(o *v1alpha1.ComputeOffer, providerName string) bool {
 	return o.Status.KeptDisks != nil && o.Status.KeptDisks.Provider == providerName
@@ -72,12 +68,26 @@ func (s *Observed) mayHoldData(d *v1alpha1.ManagedDeployment) bool {
 	return d.Spec.KeptDisk != "" || s.Receipt == nil || len(s.Receipt.Value.SshHostKeys) > 0 || s.Receipt.Value.Disk != nil
 }
 
-// end returns a decision to delete the deployment. The disk is kept for its retention period
-// multiplied by the given factor.
-func (s *Observed) end(factor int64) Decision {
+// end returns a decision to delete the deployment. The disk is kept for its retention period.
+func (s *Observed) end() Decision {
+	seconds, _ := s.period(s.Deployment)
+	return s.endKeeping(seconds)
+}
+
+// endAbandoned is like end for a requester that is gone, and therefore cannot undelete the guest soon.
+// Unless the retention period is 0, the disk is kept for at least keepUnreachableSeconds.
+func (s *Observed) endAbandoned() Decision {
+	seconds, _ := s.period(s.Deployment)
+	if seconds > 0 {
+		seconds = max(seconds, int64(*s.Offer.Spec.KeepUnreachableSeconds))
+	}
+	return s.endKeeping(seconds)
+}
+
+// endKeeping changes the retention period, unless the host has set it or only the ledger has it.
+func (s *Observed) endKeeping(seconds int64) Decision {
 	d := s.Deployment
-	seconds, known := s.period(d)
-	seconds *= factor
+	_, known := s.period(d)
 	_, annotated := d.Annotations[v1alpha1.AnnotationKeepSeconds]
 	if !known || annotated || seconds == int64(ptr.Deref(d.Spec.KeepSeconds, 0)) {
 		return Decision{Delete: true}
@@ -89,9 +99,9 @@ func (s *Observed) end(factor int64) Decision {
 // disk was ever handed over to the requester, it is kept for its retention period.
 func (s *Observed) endFinished() Decision {
 	if s.mayHoldData(s.Deployment) {
-		return s.end(1)
+		return s.end()
 	}
-	return s.end(0)
+	return s.endKeeping(0)
 }
 
 // keptUntil returns the time at which the retention period ends for the guest's disk. It returns

@@ -27,21 +27,21 @@ type livenessTracker struct {
 }
 
 type livenessStreak struct {
-	why         string
+	absence     absence
 	first, last time.Time
 }
 
 // record stores an observation of a problem, and returns when the problem was first observed. After
 // a long gap between observations, the problem counts as new.
-func (e *livenessTracker) record(k Key, now time.Time, why string) time.Time {
+func (e *livenessTracker) record(k Key, now time.Time, a absence) time.Time {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.streaks == nil {
 		e.streaks = map[Key]livenessStreak{}
 	}
 	l := e.streaks[k]
-	if l.why != why || now.Sub(l.last) > 2*noticeInterval {
-		l.why, l.first = why, now
+	if l.absence != a || now.Sub(l.last) > 2*noticeInterval {
+		l.absence, l.first = a, now
 	}
 	l.last = now
 	e.streaks[k] = l
@@ -53,7 +53,7 @@ func (e *livenessTracker) requestsOf(requester Key) (requests []Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for k, l := range e.streaks {
-		if l.why != "" && k.offerKey() == requester.offerKey() && k.Requester == requester.Requester {
+		if l.absence.cause != notAbsent && k.offerKey() == requester.offerKey() && k.Requester == requester.Requester {
 			requests = append(requests, k)
 		}
 	}
@@ -90,7 +90,7 @@ func (r *offerReconciler) cancelNotices(ctx context.Context, k Key, o *v1alpha1.
 		if slices.ContainsFunc(scheduledEnds(o, named(guests, rkey)), func(e scheduledEnd) bool { return e.announcedIn(v) }) {
 			continue // a drain or an eviction does not depend on the requester's heartbeat
 		}
-		v.EndsAt, v.Reason = nil, nil
+		v.EndsAt, v.Reason, v.Absence = nil, nil, nil
 		if _, err := market.Put(ctx, own, did, key, v, receipts[rkey].CID); err != nil {
 			return err
 		}

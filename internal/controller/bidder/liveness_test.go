@@ -6,9 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testsleep"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 // A read of the requester's repository can fail, time out or find no records. The bidder treats
@@ -34,20 +37,69 @@ func TestUnreadableRequesterKeepsItsGuest(t *testing.T) {
 	}
 }
 
-func TestNoticeOfEarlierReleaseKeepsItsDeadline(t *testing.T) {
-	const stale = "2026-11-20T00:00:00Z"
-	for reason, change := range map[string]func(*Observed){
-		"the requester can't be read":                        func(s *Observed) { s.Remote.Err = errUnavailable },
-		"the requester has no award for it":                  func(s *Observed) { s.Remote.Award = nil },
-		"the requester has no sign of life":                  func(s *Observed) { s.Remote.Heartbeat = nil },
-		"the requester gives no sign of life since " + stale: func(s *Observed) { s.Remote.Heartbeat.Value.RefreshedAt = stale },
-	} {
-		s := runningGuest(t).with(change)
-		s.Now = start.Add(livenessGrace)
-		s.Receipt.Value.Reason, s.Receipt.Value.EndsAt = &reason, new(start.Add(noticePeriod).Format(time.RFC3339))
-		if got := actionOf(s.checkLiveness()); got != "nothing" {
-			t.Errorf("%s: got %s, want no change", reason, got)
+// abandoned returns a guest whose requester has stopped its heartbeats, and the deadline of its notice.
+func abandoned(t *testing.T) (*Observed, time.Time) {
+	s := runningGuest(t)
+	s.Now, s.Remote.Since, s.Remote.Heartbeat.Value.RefreshedAt = start.Add(livenessGrace), start, "2026-11-20T00:00:00Z"
+	deadline := s.Now.Add(8 * 24 * time.Hour)
+	requireDeadline(t, s.withReceipt(t), deadline)
+	return s, deadline
+}
+
+func requireDeadline(t *testing.T, s *Observed, want time.Time) {
+	t.Helper()
+	require.Equal(t, want.Format(time.RFC3339), *s.Receipt.Value.EndsAt)
+}
+
+func TestOutageNeitherPostponesNorCausesAnEnd(t *testing.T) {
+	for name, outage := range map[string]RequesterState{"directory": {MayHaveMoved: true}, "PDS": {Err: errUnavailable}, "empty PDS": {}} {
+		t.Run(name, func(t *testing.T) {
+			s, deadline := abandoned(t)
+			stale := *s.Remote
+			if outage.Since = start; outage.MayHaveMoved {
+				outage.Award, outage.Heartbeat = stale.Award, stale.Heartbeat
+			}
+			s.Now, s.Remote = deadline.Add(-48*time.Hour), &outage
+			requireDeadline(t, s.withReceipt(t), deadline)
+			unreachableSince := s.Now
+
+			s.Now = deadline.Add(48 * time.Hour)
+			require.Equal(t, "nothing", actionOf(Decide(s)), "during the outage")
+			lasting := *s
+			lasting.Now = unreachableSince.Add(30 * 24 * time.Hour)
+			require.Equal(t, "delete", actionOf(Decide(&lasting)), "after keepUnreachableSeconds")
+
+			s.Remote = &stale
+			requireDeadline(t, s.withReceipt(t), deadline)
+			require.Equal(t, "delete", actionOf(Decide(s)), "after the outage")
+		})
+	}
+}
+
+func TestHeartbeatFromAWrongClockRestartsTheNotice(t *testing.T) {
+	s, deadline := abandoned(t)
+	s.Now, s.Remote.Heartbeat.Value.RefreshedAt = s.Now.Add(time.Hour), "2026-11-20T01:00:00Z"
+	requireDeadline(t, s.withReceipt(t), deadline.Add(time.Hour))
+}
+
+func TestCanceledDrainLeavesNoDeadlineForAnAbsentRequester(t *testing.T) {
+	s, deadline := abandoned(t)
+	s.Offer.Spec.Drain = &v1alpha1.Drain{At: metav1.NewTime(start.Add(24 * time.Hour))}
+	requireDeadline(t, s.withReceipt(t), s.Offer.Spec.Drain.At.Time)
+	s.Offer.Spec.Drain = nil
+	requireDeadline(t, s.withReceipt(t), deadline)
+}
+
+func TestDiskOfAnAbandonedGuestIsKeptWhileItsRequesterMayReturn(t *testing.T) {
+	for agreed, want := range map[int32]*int64{86400: new(int64(30 * 86400)), 0: nil} {
+		s, deadline := abandoned(t)
+		s.Now, s.Deployment.Spec.KeepSeconds = deadline, &agreed
+		if Decide(s).Receipt != nil { // The receipt shows the agreed period.
+			s.withReceipt(t)
 		}
+		n := Decide(s)
+		require.True(t, n.Delete)
+		require.Equal(t, want, n.KeepSeconds)
 	}
 }
 

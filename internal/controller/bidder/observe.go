@@ -90,8 +90,8 @@ func (r *requestReconciler) observeRequester(ctx context.Context, k Key, s *Obse
 		return h
 	}
 	h.MayHaveMoved = r.DirectoryDown != nil && r.DirectoryDown(k.Requester)
-	if why, _ := s.livenessProblem(h); s.tracksLiveness() || s.Deployment != nil && why != "" {
-		h.Since = r.liveness.record(k, s.Now, why)
+	if a := s.absenceOf(h); s.tracksLiveness() || s.Deployment != nil && a.cause != notAbsent {
+		h.Since = r.liveness.record(k, s.Now, a)
 	}
 	if r.AwakeSince != nil {
 		if woke := r.AwakeSince(); woke.After(h.Since) {

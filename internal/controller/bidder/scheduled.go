@@ -81,5 +81,5 @@ func (s *Observed) announceEnd(r *socialweb.MarketReceipt) {
 			return
 		}
 	}
-	r.EndsAt, r.Reason = new(next.endsAt()), &next.reason
+	r.EndsAt, r.Reason, r.Absence = new(next.endsAt()), &next.reason, nil
 }

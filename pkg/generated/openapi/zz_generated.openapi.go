@@ -3075,7 +3075,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"keepEndedSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keepEndedSeconds is how many seconds the disk of an ended guest is kept, so that the requester can undelete the guest. The range is 0 to 2592000 (30 days), and the default is 86400 (one day). The period is seven times as long if the guest ended because its requester was gone. A value of 0 deletes disks at once. A change applies to new guests.",
+							Description: "keepEndedSeconds is how many seconds the disk of an ended guest is kept, so that the requester can undelete the guest. The range is 0 to 2592000 (30 days), and the default is 86400 (one day). If the guest ended because its requester was gone, the period is at least keepUnreachableSeconds. A value of 0 deletes disks at once. A change applies to new guests.",
 							Default:     86400,
 							Type:        []string{"integer"},
 							Format:      "int32",

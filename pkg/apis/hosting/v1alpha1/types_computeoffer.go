@@ -100,8 +100,8 @@ type ComputeOfferSpec struct {
 	KeepUnreachableSeconds *int32 `json:"keepUnreachableSeconds,omitempty"`
 	// keepEndedSeconds is how many seconds the disk of an ended guest is kept, so that the
 	// requester can undelete the guest. The range is 0 to 2592000 (30 days), and the default is
-	// 86400 (one day). The period is seven times as long if the guest ended because its requester
-	// was gone. A value of 0 deletes disks at once. A change applies to new guests.
+	// 86400 (one day). If the guest ended because its requester was gone, the period is at least
+	// keepUnreachableSeconds. A value of 0 deletes disks at once. A change applies to new guests.
 	// +optional
 	// +default=86400
 	KeepEndedSeconds *int32 `json:"keepEndedSeconds,omitempty"`
