@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"encoding/json"
+	"strconv"
 
 	"k8s.io/apimachinery/pkg/types"
 	metav1 "k8s.io/client-go/applyconfigurations/meta/v1"
@@ -47,6 +48,9 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) (*apply.Comput
 	}
 	if d.connects(a.Contract) {
 		out.WithAnnotations(map[string]string{v1alpha1.AnnotationConnected: "true"})
+	}
+	if d.Kind == KindInfra {
+		out.WithAnnotations(map[string]string{annotation.StopByDefault: strconv.FormatBool(d.stopsByDefault(d.contract(a.Contract)))})
 	}
 	if s.Data != nil {
 		out.WithAnnotations(map[string]string{v1alpha1.AnnotationCreatedWithData: "true"})

@@ -173,6 +173,7 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 		r.data, r.losses = s.data, losses
 		s.replace(&r)
 		s.syncChecks(&r)
+		s.syncStopByDefault(&r)
 		s.syncData(&r)
 		s.describeSuccessor(&r)
 		s.syncPower(&r)

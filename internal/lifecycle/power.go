@@ -1,11 +1,14 @@
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -15,6 +18,41 @@ import (
 // excludes it. A new power request therefore never makes a guest outdated, and never triggers a
 // replacement.
 
+// powerOf returns the power request of a contract for one of its ComputeContracts. If the contract of an Infra
+// names no onPowerOff, a guest that has had Stop keeps it. Only a guest without the annotation can default to Release.
+func (d *Deployment) powerOf(c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) v1alpha1.AwardPower {
+	power := c.Power()
+	if d.stopsByDefault(c) && (cc.Spec.OnPowerOff == v1alpha1.PowerOffStop || metav1.HasAnnotation(cc.ObjectMeta, annotation.StopByDefault)) {
+		power.OnPowerOff = v1alpha1.PowerOffStop
+	}
+	return power
+}
+
+// firstPower returns the power request of a contract for a new ComputeContract.
+func (d *Deployment) firstPower(c *v1alpha1.Contract) v1alpha1.AwardPower {
+	power := c.Power()
+	if d.stopsByDefault(c) {
+		power.OnPowerOff = v1alpha1.PowerOffStop
+	}
+	return power
+}
+
+// stopsByDefault reports whether only the default makes a power-off stop a new guest of the contract.
+func (d *Deployment) stopsByDefault(c *v1alpha1.Contract) bool {
+	return d.Kind == KindInfra && c.OnPowerOff == "" && c.Data == nil
+}
+
+// syncStopByDefault keeps annotation.StopByDefault current on the ComputeContracts that have it.
+func (s step) syncStopByDefault(r *result) {
+	if !s.keepsGuest(r) {
+		return
+	}
+	value := strconv.FormatBool(s.Deployment.stopsByDefault(s.Deployment.contract(s.name)))
+	if cc := r.current; editable(cc) && cmp.Or(cc.Annotations[annotation.StopByDefault], value) != value {
+		r.edit(cc).Annotations[annotation.StopByDefault] = value
+	}
+}
+
 // syncPower adds the actions that copy the contract's power request to its ComputeContracts.
 func (s step) syncPower(r *result) {
 	c := s.Deployment.contract(s.name)
@@ -22,7 +60,10 @@ func (s step) syncPower(r *result) {
 		return
 	}
 	for _, cc := range []*v1alpha1.ComputeContract{r.current, r.replacement} {
-		want := c.Power()
+		if !editable(cc) {
+			continue
+		}
+		want := s.Deployment.powerOf(c, cc)
 		switch {
 		case cc == r.current && s.halts(cc):
 			want.PowerState = v1alpha1.PowerStopped
@@ -31,12 +72,12 @@ func (s step) syncPower(r *result) {
 		case cc == r.replacement && compute.Role(cc) == v1alpha1.DataFenced && !inEffect(r.replacementEntry):
 			continue // The same applies while the old guest is released.
 		}
-		if editable(cc) && cc.Spec.Power() != want {
+		if cc.Spec.Power() != want {
 			r.acts = append(r.acts, Action{Do: SetPower, Contract: s.name, Name: cc.Name, UID: cc.UID, Power: want, Confirm: true})
 		}
 	}
 	if editable(r.current) && !s.committed() && !compute.AwaitsRestore(r.current) {
-		r.power = powerCondition(c, r.current)
+		r.power = s.Deployment.powerCondition(c, r.current)
 	}
 }
 
@@ -50,9 +91,9 @@ func (s step) halts(old *v1alpha1.ComputeContract) bool {
 
 // powerCondition returns the state of a contract's power request, or nil if the contract never had
 // a power request.
-func powerCondition(c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) *metav1.Condition {
+func (d *Deployment) powerCondition(c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) *metav1.Condition {
 	reported := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionPowerApplied)
-	current := cc.Spec.Power() == c.Power()
+	current := cc.Spec.Power() == d.powerOf(c, cc)
 	switch {
 	case current && reported == nil && c.Power() == (v1alpha1.AwardPower{}):
 		return nil

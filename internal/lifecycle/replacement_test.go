@@ -177,6 +177,7 @@ func TestWebhookMutationCausesNoReplacement(t *testing.T) {
 	asked := contractSpec(d, &d.Spec.Contracts[0])
 	cc := requestedAs(contract("7:Held"), "mutated", "infra-web-front")
 	cc.Annotations = applied(t, d, &Action{Name: cc.Name, Contract: "front", Spec: asked}).Annotations
+	cc.Spec.OnPowerOff = v1alpha1.PowerOffStop
 	o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{"front": cc}}
 	expect(t, "unchanged", summarizeReplacement(Decide(o)), "Deployed; Deployed; front/7; SetBaseline; beside -; AsRequested")
 	d.Spec.Contracts[0].UserData = "new"

@@ -76,7 +76,7 @@ func TestStoredFingerprintsStillMatch(t *testing.T) {
 	o, c, cc := withEveryField(t)
 	d := o.Deployment
 	c.KeepSeconds, cc.Spec.KeepSeconds = new(int32(0)), new(int32(60))
-	created := applied(t, d, &Action{Spec: &cc.Spec}).Annotations
+	created := applied(t, d, &Action{Contract: c.Name, Spec: &cc.Spec}).Annotations
 	expect(t, "fingerprint", created[v1alpha1.AnnotationRequested], releasedFingerprint)
 	adopted := adoptionAnnotations(t, d)
 	expect(t, "fingerprint of an adoption", adopted[v1alpha1.AnnotationRequested], releasedAdoptedFingerprint)

@@ -236,7 +236,7 @@ func (s step) uncreated() result {
 func (s step) create(name string, role v1alpha1.DataRole) Action {
 	c := s.Deployment.contract(s.name)
 	spec := contractSpec(s.Deployment, c)
-	spec.SetPower(c.Power())
+	spec.SetPower(s.Deployment.firstPower(c))
 	s.addData(spec, role)
 	if spec.KeepSeconds = c.KeepSeconds; c.KeepSeconds == nil && s.Deployment.Kind == KindEphemeralInfra {
 		spec.KeepSeconds = new(int32(0))

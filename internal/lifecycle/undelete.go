@@ -35,7 +35,7 @@ func Undeletion(account recovery.Account, repo string, disk *recovery.KeptDisk, 
 	if err != nil {
 		return nil, err
 	}
-	cc.Spec.SetPower(c.Power())
+	cc.Spec.SetPower(d.firstPower(c))
 	return cc, nil
 }
 

@@ -27,7 +27,7 @@ func (s step) unreachableDeadline() time.Time {
 	case s.currentEnded() || s.current.Status.Phase == v1alpha1.ComputeReleasing:
 		return time.Time{}
 	}
-	if power := s.Deployment.contract(s.name).Power(); power.PowerState == v1alpha1.PowerStopped || power != s.current.Spec.Power() {
+	if power := s.Deployment.powerOf(s.Deployment.contract(s.name), s.current); power.PowerState == v1alpha1.PowerStopped || power != s.current.Spec.Power() {
 		return time.Time{} // a power request never triggers a replacement
 	}
 	c := meta.FindStatusCondition(s.current.Status.Conditions, v1alpha1.ConditionGuestReachable)

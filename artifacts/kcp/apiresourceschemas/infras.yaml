@@ -416,7 +416,7 @@ spec:
                     type: string
                   onPowerOff:
                     description: |-
-                      onPowerOff controls what happens when the guest powers itself off. With Release, the contract ends. With Stop, the contract and the guest are kept. The default is Stop for a contract with data, and Release otherwise. A change from Stop to Release takes effect at the guest's next start or restart.
+                      onPowerOff controls what happens when the guest powers itself off. With Release, the contract ends. With Stop, the contract and the guest are kept. The default is Stop for a new guest of an Infra, and Release for an EphemeralInfra. A change from Stop to Release takes effect at the guest's next start or restart.
 
                       Possible enum values:
                        - `"Release"` ends the guest permanently.

@@ -46,7 +46,7 @@ type Infra_Contract struct {
 	KeepSeconds *int64 `json:"keepSeconds,omitempty" cborgen:"keepSeconds,omitempty"`
 	// name: The name of the contract, unique within the deployment: lower case letters, digits and '-', starting and ending with a letter or digit.
 	Name string `json:"name" cborgen:"name"`
-	// onPowerOff: What happens when the guest powers itself off. 'release' ends the contract. 'stop' keeps the contract and the guest. The default is 'stop' for a contract with data, and 'release' otherwise.
+	// onPowerOff: What happens when the guest powers itself off. 'release' ends the contract. 'stop' keeps the contract and the guest. The default is 'stop' for a new guest of an infra, and 'release' for an ephemeralInfra.
 	OnPowerOff *string `json:"onPowerOff,omitempty" cborgen:"onPowerOff,omitempty"`
 	// policy: The name of the policy that chooses among the bids. If omitted, the service uses its default policy.
 	Policy *string `json:"policy,omitempty" cborgen:"policy,omitempty"`

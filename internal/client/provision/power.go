@@ -67,7 +67,7 @@ func AwaitPower(ctx context.Context, c *client.Client, name string, want v1alpha
 			return false, err
 		case cc.Status.Phase.Finished() || cc.Spec.Release:
 			return false, fmt.Errorf("its guest has ended: %s", printable.Line(cc.Status.Message))
-		case cc.Spec.Power() != want:
+		case cc.Spec.Power().PowerState != want.PowerState || cc.Spec.RestartToken != want.RestartToken:
 			return false, nil
 		}
 		previous := outage

@@ -20,13 +20,13 @@ const (
 // guest.
 func missingFeature(c *v1alpha1.ComputeContract, features []string) string {
 	const lacks = "its offering lacks the feature %q, which %s requires: ask the host to upgrade, or choose another host"
-	switch spec := &c.Spec; {
+	switch power := compute.RequiredPower(c); {
 	case compute.RequestedWithConnections(c) && !slices.Contains(features, market.FeatureConnections):
 		return fmt.Sprintf(lacks, market.FeatureConnections, "this contract")
 	case slices.Contains(features, market.FeaturePower):
-	case spec.OnPowerOff == v1alpha1.PowerOffStop:
+	case power.OnPowerOff == v1alpha1.PowerOffStop:
 		return fmt.Sprintf(lacks, market.FeaturePower, "onPowerOff: Stop")
-	case spec.PowerState == v1alpha1.PowerStopped:
+	case power.PowerState == v1alpha1.PowerStopped:
 		return fmt.Sprintf(lacks, market.FeaturePower, "powerState: Stopped")
 	}
 	return ""

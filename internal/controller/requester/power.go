@@ -93,7 +93,8 @@ func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
 // the state "held".
 func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 	want, last := d.Contract.Spec.Power(), condition(d.status.Conditions, v1alpha1.ConditionPowerApplied)
-	if last == nil && want == (v1alpha1.AwardPower{}) && (receipt == nil || receipt.Power == nil) {
+	required := compute.RequiredPower(d.Contract) != (v1alpha1.AwardPower{})
+	if last == nil && !required && (receipt == nil || receipt.Power == nil || market.ReadPower(receipt.Power) == want) {
 		return
 	}
 	unchanged := last != nil && last.ObservedGeneration == d.Contract.Generation && last.Reason != v1alpha1.ReasonBackingUp
@@ -153,7 +154,7 @@ func (r *contractReconciler) observePowerSupport(ctx context.Context, c *v1alpha
 	if s.Receipt != nil && s.Receipt.Value.Power != nil {
 		s.PowerSupported = new(true)
 	}
-	if s.PowerSupported != nil || c.Spec.Power() == (v1alpha1.AwardPower{}) {
+	if s.PowerSupported != nil || compute.RequiredPower(c) == (v1alpha1.AwardPower{}) {
 		return
 	}
 	record, err := r.Remote.Read(ctx, c.Status.Winner, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"})

@@ -3,11 +3,13 @@ package requester
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -83,4 +85,18 @@ func TestStopWaitsForUserDataOnlyIfItCameFirst(t *testing.T) {
 			t.Errorf("stop first=%t: the guest is not stopped after its user data", first)
 		}
 	}
+}
+
+func TestTheDefaultStopRequiresNothingOfAHost(t *testing.T) {
+	s := held(t)
+	s.PowerSupported, s.Contract.Annotations = new(false), map[string]string{annotation.StopByDefault: "true"}
+	s.requestPower(v1alpha1.AwardPower{OnPowerOff: v1alpha1.PowerOffStop})
+	require.Empty(t, missingFeature(s.Contract, nil))
+	require.Equal(t, new(true), awardOf(s.Contract).Power.StopOnPowerOff)
+	s.expectReason(v1alpha1.ConditionPowerApplied, "")
+
+	s.Contract.Annotations[annotation.StopByDefault] = "false"
+	s.decide()
+	require.NotEmpty(t, missingFeature(s.Contract, nil))
+	s.expectReason(v1alpha1.ConditionPowerApplied, v1alpha1.ReasonPowerUnsupported)
 }

@@ -18,6 +18,14 @@ const CheckNow = "infra.socialweb.computer/check-now"
 // only to the request that has the same value.
 const DropDamagedBackups = "infra.socialweb.computer/drop-damaged-backups"
 
+// Restored marks a write that puts back what a deployment had, as an abort, an undelete or a recovery does.
+// The server then refuses only an invalid spec, and does not take the write for a choice to publish. It does not store the annotation.
+const Restored = "infra.socialweb.computer/restored"
+
+// StopByDefault is "true" on a ComputeContract whose onPowerOff is Stop only because its contract names no policy,
+// and "false" if the contract names one. If it is absent, the default for that guest is Release.
+const StopByDefault = "infra.socialweb.computer/stop-by-default"
+
 // Enabled reports whether a Boolean annotation is switched on. Earlier releases accepted any value
 // that is not empty, so only the usual words for false switch it off.
 func Enabled(value string) bool {

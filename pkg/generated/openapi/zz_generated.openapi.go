@@ -6514,7 +6514,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"onPowerOff": {
 						SchemaProps: spec.SchemaProps{
-							Description: "onPowerOff controls what happens when the guest powers itself off. With Release, the contract ends. With Stop, the contract and the guest are kept. The default is Stop for a contract with data, and Release otherwise. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Description: "onPowerOff controls what happens when the guest powers itself off. With Release, the contract ends. With Stop, the contract and the guest are kept. The default is Stop for a new guest of an Infra, and Release for an EphemeralInfra. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Release", "Stop"},

@@ -77,8 +77,8 @@ type ContractApplyConfiguration struct {
 	RestartToken *string `json:"restartToken,omitempty"`
 	// onPowerOff controls what happens when the guest powers itself off. With Release, the
 	// contract ends. With Stop, the contract and the guest are kept. The default is Stop for a
-	// contract with data, and Release otherwise. A change from Stop to Release takes effect at the
-	// guest's next start or restart.
+	// new guest of an Infra, and Release for an EphemeralInfra. A change from Stop to Release takes
+	// effect at the guest's next start or restart.
 	OnPowerOff *socialwebv1alpha1.PowerOffPolicy `json:"onPowerOff,omitempty"`
 	// keepSeconds limits how long the host keeps the disk after the guest ends. The range is 0 to
 	// 2592000 seconds (30 days). While the disk is kept, `kubectl infra undelete` brings the guest
