@@ -1124,7 +1124,8 @@ spec:
               type: string
             expiresAt:
               description: 'expiresAt is the deadline: the creation time plus ttlSeconds.
-                It is fixed when the object is first observed. Published in the record.'
+                It follows a longer ttlSeconds until the deployment ends, and never
+                moves back. Published in the record.'
               format: date-time
               type: string
             gatewayURL:

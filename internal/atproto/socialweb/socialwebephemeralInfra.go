@@ -36,7 +36,7 @@ type EphemeralInfra struct {
 type EphemeralInfra_Status struct {
 	// contracts: The observed state of each contract.
 	Contracts []*Infra_ContractStatus `json:"contracts,omitempty" cborgen:"contracts,omitempty"`
-	// expiresAt: The deadline: the creation time plus ttlSeconds, fixed when the service first sees the record.
+	// expiresAt: The deadline: the creation time plus ttlSeconds. It follows a longer ttlSeconds until the deployment ends, and never moves back.
 	ExpiresAt *string `json:"expiresAt,omitempty" cborgen:"expiresAt,omitempty"`
 	// phase: A summary of the phases of the contracts.
 	Phase *string `json:"phase,omitempty" cborgen:"phase,omitempty"`

@@ -12,6 +12,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // reconcileDeployment observes a deployment, decides, writes the status, and applies the actions. It
@@ -40,6 +41,9 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 		decision.Status.GatewayURL, decision.Changed = gatewayURL, true
 	}
 	r.reportTCPRoutes(k, d, &decision)
+	if d.Spec.Record != nil && d.Status.EndedAt == nil && decision.Status.EndReason == v1alpha1.EndedDeadline {
+		r.readRecord(ctx, k)
+	}
 	d, err = r.confirm(ctx, k, d, &decision)
 	if err != nil {
 		return time.Time{}, err
@@ -51,6 +55,17 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 		return time.Time{}, fmt.Errorf("check the executor claim and the awards: %w", o.EvidenceErr)
 	}
 	return decision.RequeueAt, nil
+}
+
+// recordTimeout limits how long a deadline waits for the PDS.
+const recordTimeout = 3 * time.Second
+
+// readRecord makes the server ingest an edit whose event is late, such as a longer ttlSeconds. The next write of
+// the status then fails with a conflict. An error is ignored, because a deadline also applies during an outage.
+func (r *reconciler) readRecord(ctx context.Context, k Key) {
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	_, _ = r.api.Deployment(ctx, k)
 }
 
 // applyAll applies the actions, and records any refusals by the API server in the status. An action

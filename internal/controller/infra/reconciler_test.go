@@ -53,6 +53,10 @@ func (a *refusing) Contract(_ context.Context, _, name string) (*v1alpha1.Comput
 	return nil, apierrors.NewNotFound(v1alpha1.Resource("computecontracts"), name)
 }
 
+func (a *refusing) Deployment(context.Context, Key) (*lifecycle.Deployment, error) {
+	return nil, apierrors.NewServiceUnavailable("PDS unavailable")
+}
+
 func (a *refusing) UpdateStatus(_ context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	if a.written == nil || !equality.Semantic.DeepEqual(a.written.Status, d.Status) {
 		a.statuses++
@@ -102,6 +106,34 @@ func TestForeignEphemeralInfraStaysEnded(t *testing.T) {
 		if s.ends != 1 || apierrors.IsForbidden(err) == foreign || !next.IsZero() {
 			t.Errorf("foreign = %t: got %d deletions, requeue at %v and error %v, want one deletion, no requeue, and Forbidden unless foreign", foreign, s.ends, next, err)
 		}
+	}
+}
+
+// lateEdit is a fake API whose record has an edit that only a read reveals.
+type lateEdit struct {
+	refusing
+	ingested bool
+}
+
+func (a *lateEdit) Deployment(context.Context, Key) (*lifecycle.Deployment, error) {
+	a.ingested = true
+	return &lifecycle.Deployment{}, nil
+}
+
+func (a *lateEdit) UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
+	if a.ingested {
+		return nil, apierrors.NewConflict(v1alpha1.Resource("ephemeralinfras"), d.Name, errors.New("the object has been modified"))
+	}
+	return a.refusing.UpdateStatus(ctx, d)
+}
+
+func TestADeadlineYieldsToAnExtensionWhoseEventIsLate(t *testing.T) {
+	now, api := time.Now(), &lateEdit{}
+	d := &lifecycle.Deployment{Kind: lifecycle.KindEphemeralInfra, ObjectMeta: metav1.ObjectMeta{Name: "job", UID: "1"}}
+	d.Spec.Record, d.Status.ExpiresAt = &v1alpha1.RecordBinding{}, new(metav1.NewTime(now))
+	_, err := NewReconciler(api, &fakeCache{deployment: d}, testclock.NewFakePassiveClock(now))(t.Context(), Key{lifecycle.KindEphemeralInfra, framework.DefaultWorkspace, "job"})
+	if !apierrors.IsConflict(err) || api.statuses+api.ends > 0 {
+		t.Errorf("got the error %v, %d statuses and %d deletions, want only a conflict", err, api.statuses, api.ends)
 	}
 }
 

@@ -69,8 +69,8 @@ type EphemeralInfraSpec struct {
 // EphemeralInfraStatus is the observed state of an EphemeralInfra.
 type EphemeralInfraStatus struct {
 	InfraStatus
-	// expiresAt is the deadline: the creation time plus ttlSeconds. It is fixed when the object is first
-	// observed. Published in the record.
+	// expiresAt is the deadline: the creation time plus ttlSeconds. It follows a longer ttlSeconds
+	// until the deployment ends, and never moves back. Published in the record.
 	ExpiresAt *metav1.Time
 	// endedAt is when the deployment ended.
 	EndedAt *metav1.Time

@@ -8092,7 +8092,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 					},
 					"expiresAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "expiresAt is the deadline: the creation time plus ttlSeconds. It is fixed when the object is first observed. Published in the record.",
+							Description: "expiresAt is the deadline: the creation time plus ttlSeconds. It follows a longer ttlSeconds until the deployment ends, and never moves back. Published in the record.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},

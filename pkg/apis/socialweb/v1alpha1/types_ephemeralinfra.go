@@ -82,8 +82,8 @@ type EphemeralInfraSpec struct {
 // EphemeralInfraStatus is the observed state of an EphemeralInfra.
 type EphemeralInfraStatus struct {
 	InfraStatus `json:",inline"`
-	// expiresAt is the deadline: the creation time plus ttlSeconds. It is fixed when the object is first
-	// observed. Published in the record.
+	// expiresAt is the deadline: the creation time plus ttlSeconds. It follows a longer ttlSeconds
+	// until the deployment ends, and never moves back. Published in the record.
 	// +optional
 	ExpiresAt *metav1.Time `json:"expiresAt,omitempty"`
 	// endedAt is when the deployment ended.

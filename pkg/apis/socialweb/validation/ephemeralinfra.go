@@ -33,8 +33,8 @@ func ValidateEphemeralInfraUpdate(infra, old *socialweb.EphemeralInfra) field.Er
 // endReasons are the values of endReason.
 var endReasons = []socialweb.EndReason{socialweb.EndedComplete, socialweb.EndedDeadline}
 
-// ValidateEphemeralInfraStatusUpdate checks a write of an EphemeralInfra's status. The fields
-// expiresAt, endedAt and endReason are immutable once they are set.
+// ValidateEphemeralInfraStatusUpdate checks a write of an EphemeralInfra's status. Such a write
+// cannot change expiresAt, endedAt and endReason once they are set.
 func ValidateEphemeralInfraStatusUpdate(infra, old *socialweb.EphemeralInfra) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&infra.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("status")

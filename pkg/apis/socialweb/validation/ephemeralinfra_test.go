@@ -52,18 +52,6 @@ func TestValidateEphemeralInfraCreate(t *testing.T) {
 	}
 }
 
-func TestEphemeralUpdateWarnings(t *testing.T) {
-	old, now := newEphemeral(t), newEphemeral(t)
-	now.Spec.TTLSeconds = seconds(120)
-	if w := EphemeralInfraUpdateWarnings(now, old); len(w) != 0 {
-		t.Errorf("warnings before the deadline is fixed = %v, want none", w)
-	}
-	old.Status.ExpiresAt = at(0)
-	if w := EphemeralInfraUpdateWarnings(now, old); len(w) != 1 {
-		t.Errorf("warnings after the deadline is fixed = %v, want one", w)
-	}
-}
-
 func TestValidateEphemeralInfraStatusUpdate(t *testing.T) {
 	ended := func(i *socialweb.EphemeralInfra) {
 		i.Status.ExpiresAt, i.Status.EndedAt, i.Status.EndReason = at(0), at(1), socialweb.EndedDeadline

@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
-	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -46,13 +46,14 @@ func InfraWarnings(spec *socialweb.InfraSpec) []string {
 // policies lists the bid policies of the built-in requester. The empty string selects "first".
 var policies = []string{"", "first", "cheapest", "prefer"}
 
-// EphemeralInfraUpdateWarnings returns [InfraUpdateWarnings], and adds a warning if the update changes
-// ttlSeconds after the deadline was fixed.
+// EphemeralInfraUpdateWarnings returns [InfraUpdateWarnings], and adds a warning if the update sets
+// a ttlSeconds that the deadline does not follow.
 func EphemeralInfraUpdateWarnings(infra, old *socialweb.EphemeralInfra) []string {
 	warnings := InfraUpdateWarnings(&socialweb.Infra{Spec: infra.Spec.InfraSpec}, &socialweb.Infra{Spec: old.Spec.InfraSpec, Status: old.Status.InfraStatus})
-	now, was := infra.Spec.TTLSeconds, old.Spec.TTLSeconds
-	if now != nil && was != nil && *now != *was && old.Status.ExpiresAt != nil {
-		warnings = append(warnings, fmt.Sprintf("spec.ttlSeconds: the deadline was fixed at %s when the object was first observed and does not change", old.Status.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z")))
+	ttl, deadline := ptr.Deref(infra.Spec.TTLSeconds, 0), infra.Status.ExpiresAt
+	asked := old.CreationTimestamp.Add(time.Duration(ttl) * time.Second)
+	if ttl != ptr.Deref(old.Spec.TTLSeconds, 0) && deadline != nil && deadline.Equal(old.Status.ExpiresAt) && !deadline.Time.Equal(asked) {
+		warnings = append(warnings, fmt.Sprintf("spec.ttlSeconds: the deadline stays at %s, because it only grows, and only until the deployment ends", deadline.UTC().Format(time.RFC3339)))
 	}
 	return warnings
 }

@@ -60,7 +60,7 @@ func TestExpiredAtFirstSight(t *testing.T) {
 // time.
 func TestValidAgain(t *testing.T) {
 	created := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	fixed := metav1.NewTime(created.Add(time.Minute))
+	fixed := metav1.NewTime(created.Add(90 * time.Minute))
 	rec := parse(t, `{"$type":"computer.socialweb.ephemeralInfra","contracts":[],"ttlSeconds":3600}`)
 	for _, c := range []struct {
 		name   string

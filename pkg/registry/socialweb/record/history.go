@@ -2,9 +2,7 @@ package record
 
 import (
 	"slices"
-	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
@@ -67,9 +65,8 @@ func extendIfRecreated(record map[string]any, p parts) {
 		!p.meta.CreationTimestamp.Before(created) || p.status.Record.SyncedAt.Before(created) {
 		return
 	}
-	deadline := metav1.NewTime(created.Add(time.Duration(*p.ephemeral.TTLSeconds) * time.Second))
-	if p.ephemeralStatus.ExpiresAt.Before(&deadline) {
-		p.ephemeralStatus.ExpiresAt = &deadline
+	if deadline := deadlineOf(created.Time, *p.ephemeral.TTLSeconds); p.ephemeralStatus.ExpiresAt.Before(deadline) {
+		p.ephemeralStatus.ExpiresAt = deadline
 	}
 }
 

@@ -137,12 +137,15 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 		p.ephemeral.TTLSecondsAfterFinished = d.TTLSecondsAfterFinished
 	}
 	markEnded(record, p)
+	if p.ephemeral != nil {
+		ExtendDeadline(p.meta, p.ephemeral, p.ephemeralStatus)
+	}
 	r := remainderOf(clean, p.ephemeral != nil)
 	r.original, r.endedStatus, r.dialect = original, endedStatus(record), dialect
 	return r.value(), nil
 }
 
-// FirstSight implements recordmap.Mapper. It sets the deadline once. If this server has published a
+// FirstSight implements recordmap.Mapper. It sets the first deadline. If this server has published a
 // status in the record, the deadline comes from that status. Otherwise it is computed from the
 // creation time. The API never creates a record that has already expired. If a record has expired
 // before it is first seen, another client must therefore have written it.
@@ -162,7 +165,7 @@ func (m mapper) FirstSight(obj runtime.Object, s recordmap.Sight) {
 	if p.ephemeral == nil || s.Late && p.ephemeralStatus.ExpiresAt != nil {
 		return
 	}
-	fixExpiry(p, s.Now)
+	setDeadline(p, s.Now)
 	at := p.ephemeralStatus.ExpiresAt
 	if s.Record != nil && at != nil && !s.First.IsZero() && !at.After(s.First) {
 		meta.SetStatusCondition(&p.status.Conditions, metav1.Condition{
@@ -171,19 +174,6 @@ func (m mapper) FirstSight(obj runtime.Object, s recordmap.Sight) {
 			LastTransitionTime: metav1.NewTime(s.Now.Truncate(time.Second)),
 		})
 	}
-}
-
-// fixExpiry computes and sets status.expiresAt if it is not set yet.
-func fixExpiry(p parts, now time.Time) {
-	if p.ephemeralStatus.ExpiresAt != nil || p.ephemeral.TTLSeconds == nil {
-		return
-	}
-	created := p.meta.CreationTimestamp.Time
-	if created.IsZero() {
-		created = now
-	}
-	at := metav1.NewTime(created.Add(time.Duration(*p.ephemeral.TTLSeconds) * time.Second).Truncate(time.Second))
-	p.ephemeralStatus.ExpiresAt = &at
 }
 
 // Conditions implements recordmap.Mapper.

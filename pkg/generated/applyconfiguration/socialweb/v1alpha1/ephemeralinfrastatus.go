@@ -14,8 +14,8 @@ import (
 // EphemeralInfraStatus is the observed state of an EphemeralInfra.
 type EphemeralInfraStatusApplyConfiguration struct {
 	InfraStatusApplyConfiguration `json:""`
-	// expiresAt is the deadline: the creation time plus ttlSeconds. It is fixed when the object is first
-	// observed. Published in the record.
+	// expiresAt is the deadline: the creation time plus ttlSeconds. It follows a longer ttlSeconds
+	// until the deployment ends, and never moves back. Published in the record.
 	ExpiresAt *v1.Time `json:"expiresAt,omitempty"`
 	// endedAt is when the deployment ended.
 	EndedAt *v1.Time `json:"endedAt,omitempty"`
