@@ -39,6 +39,8 @@ type ExtraConfig struct {
 	// HasJetstream is true if the server has a default Jetstream URL. In that case, an AtprotoRepo
 	// whose event source is Jetstream may omit the address.
 	HasJetstream bool
+	// allowPrivate is true if the server may connect to a PDS at a private address.
+	allowPrivate bool
 	// ComputeContracts enables the ComputeContract kind. If it is false, the kind is served
 	// elsewhere.
 	ComputeContracts bool

@@ -217,7 +217,7 @@ func (o *Options) Config() (*Config, error) {
 	}
 	storage := newRepoStorage(etcd, config.Prefix, o.Repos, c.ClientConfig, c.TracerProvider, o.Quota.limits(), etcdstore.NewSealer(c.ResourceTransformers))
 	return &Config{GenericConfig: c, ExtraConfig: ExtraConfig{
-		Storage: storage, Workspaces: o.Workspaces, HasJetstream: o.Repos.Jetstream != "",
+		Storage: storage, Workspaces: o.Workspaces, HasJetstream: o.Repos.Jetstream != "", allowPrivate: o.Repos.AllowPrivate,
 		ComputeContracts: o.ComputeContracts, kcp: kcp, execute: execute,
 		limits: filters.NewLimits(o.Quota.requestLimits(), clock.RealClock{}),
 	}}, nil

@@ -33,8 +33,13 @@ func (c completedConfig) resources() (map[string]rest.Storage, error) {
 		if err := admitDefaultRepo(ctx, out, obj, old); err != nil {
 			return err
 		}
+		if err := admitPDS(c.extra.allowPrivate, obj, old); err != nil {
+			return err
+		}
 		contracts, _ := out["computecontracts"].(rest.Lister)
-		warnAboutGuests(ctx, contracts, obj, old)
+		if err := admitAccess(ctx, contracts, obj, old); err != nil {
+			return err
+		}
 		return successors.Admit(ctx, obj, old)
 	}
 	repos, status, err := atprotorepo.NewREST(repo, Scheme, c.generic.RESTOptionsGetter, c.extra.Storage)

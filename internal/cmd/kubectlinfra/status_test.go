@@ -127,9 +127,11 @@ func TestRequesterExplainsWhyItWaits(t *testing.T) {
 			t.Fatalf("%s: got warnings %q and error %v, want a warning: %t", spec, &warnings, err, wantWarning)
 		}
 	}
-	patchRepo(`"access":"None"`, true, metav1.DryRunAll)
-	patchRepo(`"credentialsRef":null`, true, metav1.DryRunAll)
-	patchRepo(`"access":"Read"`, true)
+	for _, spec := range []string{`"credentialsRef":null`, `"access":"Read"`} {
+		_, err := api.AtprotoRepos().Patch(t.Context(), c.Status.Attempt.Repo, types.MergePatchType, []byte(`{"spec":{`+spec+`}}`), metav1.PatchOptions{})
+		require.ErrorContains(t, err, "release the guests first")
+	}
+	patchRepo(`"access":"None"`, true)
 	p.treeShows(t, "Infra/web: RecordsWritable=False, RepoNotWritable")
 	if err := api.Infras().Delete(t.Context(), "web", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)

@@ -71,16 +71,16 @@ func AtprotoRepoWarnings(spec *socialweb.AtprotoRepoSpec) []string {
 	if spec.Execution == socialweb.ExecutionFollow && spec.Access == socialweb.AccessNone {
 		warnings = append(warnings, "spec.execution: is Follow, which has no effect while spec.access is None")
 	}
-	if spec.CredentialsRef != nil && spec.Access == socialweb.AccessReadWrite && isUnencrypted(spec.PDS) {
+	if SendsPasswordUnencrypted(spec) {
 		warnings = append(warnings, "spec.pds: is an http URL, so the password is sent unencrypted: use https")
 	}
 	return warnings
 }
 
-// isUnencrypted reports whether requests to the PDS cross a network without TLS.
-func isUnencrypted(pds string) bool {
-	u, err := url.Parse(pds)
-	if err != nil || u.Scheme != "http" {
+// SendsPasswordUnencrypted reports whether a login to the PDS crosses a network without TLS.
+func SendsPasswordUnencrypted(spec *socialweb.AtprotoRepoSpec) bool {
+	u, err := url.Parse(spec.PDS)
+	if err != nil || u.Scheme != "http" || spec.CredentialsRef == nil || spec.Access != socialweb.AccessReadWrite {
 		return false
 	}
 	host := u.Hostname()
