@@ -9,7 +9,7 @@ spec:
   project: default
   source: {repoURL: https://git.example.com/shop.git, path: infra, targetRevision: main}
   destination: {name: shop}
-  # The server drops empty values, such as "private: false", so treat them as omitted.
+  # The server drops empty values, such as "ports: []", so treat them as omitted.
   ignoreDifferences:
   - group: socialweb.computer
     kind: "*"

@@ -5,7 +5,7 @@ metadata:
   name: shop
   namespace: argocd
   annotations:
-    # The server drops empty values, such as "private: false". The default diff reports them.
+    # The server drops empty values, such as "ports: []". The default diff reports them.
     argocd.argoproj.io/compare-options: ServerSideDiff=true
 spec:
   project: default

@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-078986ce.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-d0bc2286.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-1fd22e93.infras.socialweb.computer
+    schema: v1alpha1-7365f529.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -26,6 +27,15 @@ var Conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 
 // EditContract saves an edit of one contract. It retries if only the deployment's status or other
 // contracts have changed, but fails if the contract differs from the one that the caller has read.
 func (c *Client) EditContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions) (*DataResult, error) {
+	return c.saveContract(ctx, g, edited, o, func(*metav1.ObjectMeta) {})
+}
+
+// RevertContract is like EditContract, for an edit that puts back the values of an earlier guest.
+func (c *Client) RevertContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions) (*DataResult, error) {
+	return c.saveContract(ctx, g, edited, o, compute.MarkRestored)
+}
+
+func (c *Client) saveContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions, mark func(*metav1.ObjectMeta)) (*DataResult, error) {
 	d, read := g.Deployment, g.Deployment.Declared(g.Contract)
 	result := &DataResult{Deployment: d, Changed: !equality.Semantic.DeepEqual(read, edited)}
 	if !result.Changed {
@@ -44,6 +54,7 @@ func (c *Client) EditContract(ctx context.Context, g DeclaredGuest, edited *v1al
 		if o.DryRun == "client" {
 			return nil
 		}
+		mark(result.Deployment.Meta)
 		patch, err := Diff(d, result.Deployment)
 		if err != nil {
 			return err

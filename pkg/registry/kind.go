@@ -52,6 +52,8 @@ type Kind struct {
 	// Validate checks a new object. ValidateUpdate and ValidateStatusUpdate check an update.
 	Validate                             func(obj runtime.Object) field.ErrorList
 	ValidateUpdate, ValidateStatusUpdate func(obj, old runtime.Object) field.ErrorList
+	// Canonicalize changes a valid object before it is stored. It may be nil.
+	Canonicalize func(obj runtime.Object)
 	// Admit checks that the user is allowed to make a create or update request. It may store the
 	// decision in the object's status. To reject the request, it returns an API status error. It is
 	// not called for status updates. The argument "old" is nil for a create request. If Admit is

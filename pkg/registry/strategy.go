@@ -38,8 +38,12 @@ func (strategy) AllowCreateOnUpdate(context.Context) bool { return false }
 // for a custom resource. Such a PUT could silently overwrite a concurrent edit.
 func (strategy) AllowUnconditionalUpdate(context.Context) bool { return false }
 
-// Canonicalize leaves the object as it is.
-func (strategy) Canonicalize(runtime.Object) {}
+// Canonicalize calls the kind's function.
+func (s strategy) Canonicalize(obj runtime.Object) {
+	if s.kind.Canonicalize != nil {
+		s.kind.Canonicalize(obj)
+	}
+}
 
 // GetResetFields prevents a server-side apply to the main resource from taking ownership of status
 // fields.

@@ -127,7 +127,7 @@ func TestAuditPolicyKeepsBodiesOut(t *testing.T) {
 	e := &env{server: newServerWith(t, a.pds.PLCURL, configure), account: a, proxy: newProxy(t, a)}
 	e.mount(t)
 	obj, words := private("a")
-	obj.Spec.Contracts[0].UserData = "user-data-word"
+	obj.Spec.Private, obj.Spec.Contracts[0].UserData = new(false), "user-data-word"
 	e.create(t, obj)
 	e.change(t, "a", func(i *v1alpha1.Infra) { i.Spec.Secrets[0].SecretRef.Name = "other-secret" })
 	e.infra(t, "a")

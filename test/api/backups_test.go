@@ -36,7 +36,7 @@ func TestDataIsPublicAndBackupsArePrivate(t *testing.T) {
 	}
 	require.Contains(t, e.do(t, apply(`"maxSize":"2GB"`, "")).body, "data.maxSize")
 	require.Contains(t, e.do(t, apply(`"maxSize":"1e999999999"`, "")).body, "data.maxSize")
-	require.Contains(t, e.must(t, apply(`"maxSize":"1Gi"`, "")).header.Get("Warning"), "add {contract: db} to spec.backups")
+	require.Contains(t, e.do(t, apply(`"maxSize":"1Gi"`, "")).body, "add {contract: db} to spec.backups")
 	const entry = `{"contract":"db","secretRef":{"name":"bucket-keys"}}`
 	require.Empty(t, e.must(t, apply(`"maxSize":"2048Mi"`, entry)).header.Get("Warning"))
 	require.True(t, agreed())
@@ -74,7 +74,7 @@ func TestDataStoredByAnEarlierRelease(t *testing.T) {
 	})
 	for _, step := range [][2]string{
 		{`"description":"new"`, `{"paths":["/old"]}`},
-		{`"contracts":[{"name":"db","data":{"paths":["/new"]}}]`, `{"paths":["/new"]}`},
+		{`"contracts":[{"name":"db","data":{"paths":["/new"]}}],"backups":[{"contract":"db"}]`, `{"paths":["/new"]}`},
 		{`"contracts":[{"name":"db"}]`, `null`},
 	} {
 		e.merge(t, infras+"/a", `{"spec":{`+step[0]+`}}`)

@@ -42,7 +42,7 @@ func TestManagersDontLockAnObject(t *testing.T) {
 	for i := range 20 {
 		contracts = append(contracts, record{"name": fmt.Sprintf("c%d", i), "userData": strings.Repeat("u", 16_000)})
 	}
-	e.must(t, request{method: http.MethodPatch, path: infras + "/fat", kind: mergePatch, body: record{"spec": record{"description": "changed", "contracts": contracts}}})
+	e.must(t, request{method: http.MethodPatch, path: infras + "/fat", kind: mergePatch, body: record{"spec": record{"private": false, "description": "changed", "contracts": contracts}}})
 	now := e.infra(t, "fat")
 	if _, there := managers(now)["m0/Apply/"]; there || now.Spec.Description != "changed" || len(now.Annotations) < len(annotations) {
 		t.Errorf("after the patch: description %q, %d annotations, managers %v; want changed, all annotations and no m0", now.Spec.Description, len(now.Annotations), keys(managers(now)))

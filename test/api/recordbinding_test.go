@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -19,7 +20,7 @@ import (
 // fields of the spec.
 func infraJSON(name, more string) string {
 	return `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"` + name + `"},
-		"spec":{` + more + `"contracts":[{"name":"web","userData":"#!/bin/sh\necho mine\n"}]}}`
+		"spec":{` + more + `"contracts":[{"name":"web","vmName":"mine"}]}}`
 }
 
 // A private object gets no record. The test tries each field that can make an object private, and
@@ -72,8 +73,8 @@ func TestDeclaredPrivate(t *testing.T) {
 		e.change(t, "b", func(o *v1alpha1.Infra) { o.Spec.Private = nil })
 		private("b")
 		e.must(t, request{method: http.MethodPatch, path: infras + "/b", kind: mergePatch, body: `{"spec":{"record":{"repoRef":{"name":"` + repoName + `"}}}}`})
-		if got := e.infra(t, "b"); got.Spec.Private != nil || got.Status.Record == nil {
-			t.Errorf("spec after binding = %+v, want a record and no private field", got.Spec)
+		if got := e.infra(t, "b"); ptr.Deref(got.Spec.Private, true) || got.Status.Record == nil {
+			t.Errorf("spec after binding = %+v, want a record and private: false", got.Spec)
 		}
 		e.must(t, request{method: http.MethodPatch, path: infras + "/b", kind: mergePatch, body: `{"spec":{"private":true}}`})
 		private("b")
@@ -106,17 +107,14 @@ func TestUnbindingWarnsAboutRemainingRecord(t *testing.T) {
 	})
 }
 
-// In this test, a new object has user data and does not state whether it is private. The server
-// must publish the user data and return a warning. A dry run must return the same warning, and show
-// which record the object would use.
+// A new object that has no script, and does not state whether it is private, is public. A dry run
+// must show which record the object would use.
 func TestPublishedByDefault(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	for _, query := range []string{"?dryRun=All", ""} {
 		got := e.must(t, request{method: http.MethodPost, path: infras + query, body: infraJSON("a", "")})
-		if w := strings.Join(got.header["Warning"], " "); !strings.Contains(w, "userData") || !strings.Contains(w, "spec.private") {
-			t.Errorf("%q: warnings = %q, want userData and spec.private", query, w)
-		}
+		require.Empty(t, got.header.Values("Warning"))
 		if o := decode[v1alpha1.Infra](t, got.body); o.Spec.Record == nil || o.Spec.Record.RepoRef.Name != repoName || o.Spec.Private != nil {
 			t.Errorf("%q: got %s, want a binding to the default repository", query, got.body)
 		}
@@ -214,8 +212,8 @@ func TestRetainedRecordIsReused(t *testing.T) {
 			body := infraJSON(name, `"record":{"repoRef":{"name":"main"},`+uri+`"deletionPolicy":"Retain"},`)
 			e.must(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: body})
 			e.must(t, request{method: http.MethodPost, path: infras, body: body})
-			if got := e.infra(t, name); got.Status.Record == nil || got.Spec.Contracts[0].UserData == "" {
-				t.Errorf("%s = %+v, want a record and user data", name, got)
+			if got := e.infra(t, name); got.Status.Record == nil || got.Spec.Contracts[0].VMName == "" {
+				t.Errorf("%s = %+v, want a record and the contract's vmName", name, got)
 			}
 			if err := e.client.Infras().Delete(t.Context(), name, metav1.DeleteOptions{}); err != nil {
 				t.Fatal(err)

@@ -121,7 +121,7 @@ func TestOversizedRecord(t *testing.T) {
 	for i := range 12 {
 		contracts = append(contracts, record{"name": fmt.Sprintf("c%d", i), "userData": strings.Repeat("u", 16000)})
 	}
-	if a := e.do(t, request{method: http.MethodPatch, path: infras + "/heavy", kind: mergePatch, body: record{"spec": record{"contracts": contracts}}}); a.status != http.StatusRequestEntityTooLarge {
+	if a := e.do(t, request{method: http.MethodPatch, path: infras + "/heavy", kind: mergePatch, body: record{"spec": record{"private": false, "contracts": contracts}}}); a.status != http.StatusRequestEntityTooLarge {
 		t.Errorf("1.1 MB in the record: got %d %.300s, want 413", a.status, a.body)
 	}
 	now, _ := e.account.get(t, "heavy")

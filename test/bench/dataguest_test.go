@@ -93,7 +93,7 @@ type dataGuest struct {
 func (s *backupSetup) rent(b *testing.B, infra string) *dataGuest {
 	b.Helper()
 	o := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: infra}}
-	o.Spec.Backups = []v1alpha1.ContractBackup{{Contract: "db"}}
+	o.Spec.Private, o.Spec.Backups = new(false), []v1alpha1.ContractBackup{{Contract: "db"}}
 	o.Spec.Contracts = []v1alpha1.Contract{{
 		Name: "db", State: v1alpha1.ContractRequested, Replace: v1alpha1.ReplaceOnChange, BidderDIDs: []string{s.host.did()},
 		UserData: dataUserData, Data: &v1alpha1.ContractData{Paths: []string{dataPath}},

@@ -219,7 +219,7 @@ func (e *env) takeOver(get func(context.Context, int) (string, error)) measure.S
 			return 0, err
 		}
 		infras := e.client.SocialwebV1alpha1().Infras()
-		patch := fmt.Appendf(nil, `{"spec":{"contracts":[{"name":"c0","userData":"#!/bin/sh\n: %d"}]}}`, i)
+		patch := fmt.Appendf(nil, `{"spec":{"private":false,"contracts":[{"name":"c0","userData":"#!/bin/sh\n: %d"}]}}`, i)
 		o, err := infras.Patch(ctx, "web", types.StrategicMergePatchType, patch, metav1.PatchOptions{})
 		if err != nil {
 			return 0, err

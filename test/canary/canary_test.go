@@ -176,6 +176,7 @@ func TestSecretsDoNotLeak(t *testing.T) {
 	failDeployment(t, d)
 	repair()
 	_, err := api.Infras().Create(t.Context(), &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1alpha1.InfraSpec{
+		Private:   new(false),
 		Contracts: []v1alpha1.Contract{{Name: "front", State: v1alpha1.ContractRequested, UserData: fmt.Sprintf(userData, sha256.Sum256([]byte(secretCanary)))}},
 		Secrets:   []v1alpha1.ContractSecret{{Contract: "front", SecretRef: v1alpha1.SecretReference{Name: "token"}}},
 	}}, metav1.CreateOptions{})

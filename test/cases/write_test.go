@@ -101,7 +101,7 @@ func TestLargeObjects(t *testing.T) {
 		return out
 	}
 	o := infra("large")
-	o.Spec.Contracts = contracts(23)
+	o.Spec.Private, o.Spec.Contracts = new(false), contracts(23)
 	if _, err := e.infras.Create(t.Context(), o, metav1.CreateOptions{}); err != nil {
 		t.Errorf("370 KB: %v", err)
 	}

@@ -121,6 +121,7 @@ func checkGuestLifecycle(t *testing.T, e *env, w *tenant) {
 func (w *tenant) guest(t *testing.T, name string) (contract string) {
 	t.Helper()
 	i := newInfra(name, "in "+w.name)
+	i.Spec.Private = new(false)
 	i.Spec.Contracts[0].State, i.Spec.Contracts[0].UserData = v1alpha1.ContractRequested, "#!/bin/sh\necho the user data ran\n"
 	i.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: i.Spec.Contracts[0].Name, SecretRef: v1alpha1.SecretReference{Name: secretName}}}
 	w.must(t, request{method: http.MethodPost, path: infras, body: i})

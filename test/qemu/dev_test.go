@@ -39,7 +39,7 @@ func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.Comput
 	}
 	api := d.Client.SocialwebV1alpha1()
 	must(api.Infras().Create(t.Context(), &v1alpha1.Infra{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{Contracts: contracts},
+		ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{Private: new(false), Contracts: contracts},
 	}, metav1.CreateOptions{}))
 	testwait.Within(t, 5*time.Minute, name, func() error {
 		all := must(api.ComputeContracts().List(t.Context(), metav1.ListOptions{LabelSelector: v1alpha1.LabelContract + "=front"})).Items

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-078986ce.ephemeralinfras.socialweb.computer
+  name: v1alpha1-d0bc2286.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -583,12 +583,15 @@ spec:
               - Deadline
               type: string
             private:
-              description: private is true if the object has no record. Setting this
-                field on an existing object deletes the record, unless the deletion
-                policy is Retain. Requests for guests are still public. The server
-                sets this field on every object without a record, so that the object
-                remains private wherever you recreate it. Binding the object to a
-                record clears the field.
+              description: private is true if the object has no record, and false
+                if you have chosen to publish its scripts. Without that choice, the
+                server refuses to write the first userData or data.prepare to a record.
+                Naming a record at creation, or binding a private object, sets the
+                field to false. Setting it to true on an existing object deletes the
+                record, unless the deletion policy is Retain. Requests for guests
+                are still public. The server sets the field to true on every object
+                without a record, so that the object remains private wherever you
+                recreate it.
               type: boolean
             record:
               description: record binds the object to a record. If you omit this field

@@ -51,3 +51,12 @@ type Pruner interface {
 	// it changed the remainder.
 	Prune(obj runtime.Object, remainder map[string]any) bool
 }
+
+// Chooser is a Mapper whose users choose what they publish. It decides about a new object that names
+// no repository, and is not private.
+type Chooser interface {
+	// CheckDefault returns an API error if obj must not be published in the default repository.
+	CheckDefault(obj runtime.Object) error
+	// RequiresRecord reports whether obj must not be created if there is no default repository.
+	RequiresRecord(obj runtime.Object) bool
+}

@@ -203,7 +203,7 @@ func AbortMove(ctx context.Context, c *client.Client, g client.DeclaredGuest, o 
 			return nil, err
 		}
 	}
-	result, err := c.EditContract(ctx, g, edited, o)
+	result, err := c.RevertContract(ctx, g, edited, o)
 	if err != nil {
 		return nil, fmt.Errorf("the contract was not reverted, so run the command again: %w", err)
 	}

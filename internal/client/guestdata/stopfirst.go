@@ -142,7 +142,7 @@ func returnToPrevious(ctx context.Context, c *client.Client, p *client.GuestPair
 		p, view.ShortID(previous.Backup)); err != nil {
 		return nil, err
 	}
-	result, err := c.EditContract(ctx, p.DeclaredGuest, edited, o)
+	result, err := c.RevertContract(ctx, p.DeclaredGuest, edited, o)
 	if err != nil {
 		return nil, err
 	}

@@ -58,6 +58,9 @@ func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpe
 		}
 		edited := view.AsDeployment(d.Object.DeepCopyObject())
 		spec := edited.Spec
+		if was.Record != nil || spec.Record == nil {
+			compute.MarkRestored(edited.Meta)
+		}
 		spec.Contracts = append(spec.Contracts, contract)
 		spec.Secrets = client.RestoreEntries(spec.Secrets, was.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == u.Contract })
 		spec.Backups = client.RestoreEntries(spec.Backups, was.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == u.Contract })

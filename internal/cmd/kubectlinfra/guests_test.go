@@ -23,6 +23,7 @@ func TestGuests(t *testing.T) {
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
 	infras := p.Client.SocialwebV1alpha1().Infras()
 	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
+	web.Spec.Private = new(false)
 	web.Spec.Contracts = []v1alpha1.Contract{
 		{Name: "front", State: v1alpha1.ContractRequested, VMName: "front-1"},
 		{Name: "job", State: v1alpha1.ContractRequested, UserData: "#!/bin/sh\necho working\nexit 7\n"},

@@ -51,8 +51,8 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 	delayed := func(t *testing.T, name string, c v1alpha1.Contract) (proceed func()) {
 		t.Helper()
 		o := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		c.Name, c.State = "job", v1alpha1.ContractRequested
-		o.Spec.Contracts = []v1alpha1.Contract{c}
+		c.Name, c.State, c.OnPowerOff = "job", v1alpha1.ContractRequested, v1alpha1.PowerOffRelease
+		o.Spec.Private, o.Spec.Contracts = new(false), []v1alpha1.Contract{c}
 		o.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "job", SecretRef: v1alpha1.SecretReference{Name: name}}}
 		_, err := p.Client.SocialwebV1alpha1().Infras().Create(t.Context(), o, metav1.CreateOptions{})
 		require.NoError(t, err)

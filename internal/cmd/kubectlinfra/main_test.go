@@ -80,7 +80,7 @@ func contracts(names ...string) []v1alpha1.Contract {
 
 func (p plugin) create(t *testing.T, name string, list ...v1alpha1.Contract) *v1alpha1.Infra {
 	t.Helper()
-	o := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{Description: "of " + name, Contracts: list}}
+	o := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{Private: new(false), Description: "of " + name, Contracts: list}}
 	o, err := p.Client.SocialwebV1alpha1().Infras().Create(t.Context(), o, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ import (
 func deployWeb(t *testing.T, contracts ...v1alpha1.Contract) plugin {
 	t.Helper()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
-	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1alpha1.InfraSpec{Contracts: contracts}}
+	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1alpha1.InfraSpec{Private: new(false), Contracts: contracts}}
 	_, err := p.Client.SocialwebV1alpha1().Infras().Create(t.Context(), web, metav1.CreateOptions{})
 	require.NoError(t, err)
 	p.awaitWeb(t, v1alpha1.ConditionReady, "AsAsked")

@@ -198,7 +198,7 @@ func TestDisksThatAreNotKept(t *testing.T) {
 func TestUndeleteMovesAnEndedJobToAnInfra(t *testing.T) {
 	w := newHostWorld(t)
 	job := &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{Name: "job"}}
-	job.Spec.TTLSeconds = new(int32(600))
+	job.Spec.Private, job.Spec.TTLSeconds = new(false), new(int32(600))
 	job.Spec.Contracts = []v1alpha1.Contract{{
 		Name: "vm", State: v1alpha1.ContractRequested, KeepSeconds: new(int32(3600)), UserData: "#!/bin/sh\necho result >> $HOME/file\npoweroff\n",
 	}}

@@ -20,7 +20,11 @@ func lacksPrivateFields(infra *v1alpha1.Infra) bool {
 func completed(existing, manifest *v1alpha1.Infra) *v1alpha1.Infra {
 	infra, m := existing.DeepCopy(), manifest.DeepCopy()
 	infra.Labels, infra.Annotations = labels.Merge(m.Labels, infra.Labels), labels.Merge(m.Annotations, infra.Annotations)
+	compute.MarkRestored(&infra.ObjectMeta) // The contracts stay as the record has them.
 	spec := &infra.Spec
+	if spec.Record != nil && m.Spec.Record != nil {
+		spec.Private = cmp.Or(spec.Private, m.Spec.Private)
+	}
 	lacks := func(contract string) bool {
 		return contractOf(infra, contract) == nil || contractOf(m, contract) == nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -79,9 +80,16 @@ func SecretOf(spec *v1alpha1.InfraSpec, contract string) *v1alpha1.SecretReferen
 	return nil
 }
 
+// MarkRestored tells the server that the next write of a deployment puts back what it had. Do not mark a write
+// that moves a script from a private deployment to a public one.
+func MarkRestored(deployment *metav1.ObjectMeta) {
+	metav1.SetMetaDataAnnotation(deployment, annotation.Restored, "true")
+}
+
 // StageManifest changes a manifest so that its creation rents no guest, and returns the number of contracts that
 // were requested. A record that may still exist would replace the staged contracts, so such an Infra becomes private.
 func StageManifest(infra *v1alpha1.Infra) (requested int) {
+	MarkRestored(&infra.ObjectMeta)
 	for i := range infra.Spec.Contracts {
 		if c := &infra.Spec.Contracts[i]; c.State == v1alpha1.ContractRequested {
 			c.State = v1alpha1.ContractStaged

@@ -13,14 +13,14 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/internalversion"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apiserver/pkg/registry/rest"
 	"k8s.io/apiserver/pkg/warning"
-	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
 // Mistakes warns about a write to a deployment that is valid, but can cost data, access or money in a
@@ -98,42 +98,19 @@ func changedStorage(now, was *deployment) (warnings []string) {
 	return warnings
 }
 
-// renamedContracts warns if a contract with backups disappears while a new one declares the same directories.
+// renamedContracts warns if a new contract starts without the backups of a contract that the write removes.
+// Validation refuses that while the removed contract has a guest.
 func renamedContracts(now, was *deployment) (warnings []string) {
-	for _, data := range was.status.Data {
-		old := was.declared(data.Contract)
-		if old == nil || old.Data == nil || len(data.Backups) == 0 || now.declared(old.Name) != nil {
-			continue
-		}
-		for _, c := range now.spec.Contracts {
-			if was.declared(c.Name) != nil || c.Data == nil || c.Data.From != "" || !sets.New(c.Data.Paths...).HasAny(old.Data.Paths...) {
-				continue
-			}
-			warnings = append(warnings, fmt.Sprintf("spec.contracts: backups belong to a contract's name, so %q starts without the data of %q: %s",
-				c.Name, old.Name, was.howToKeep(data, c.Name)))
+	for _, r := range validation.Renames(now.spec, was.spec) {
+		c := &now.spec.Contracts[r.To]
+		data := find.First(was.status.Data, func(d socialweb.ContractDataStatus) bool { return d.Contract == r.From })
+		if c.Data.From == "" && len(data.Backups) > 0 {
+			warnings = append(warnings, fmt.Sprintf("spec.contracts: backups belong to a contract's name, so %q starts without the data of %q: "+
+				"to restore its backup from %s, run: kubectl infra restore %s %[1]s --from %[5]s@%.8[6]s", c.Name, r.From,
+				data.Backups[0].Time.UTC().Format(time.RFC3339), now.Name, v1alpha1.BackupRepository(now.Name, r.From), data.Backups[0].ID))
 		}
 	}
 	return warnings
-}
-
-// howToKeep returns the commands that give the data of a removed contract to another one. Only the disk is certain
-// to have the last writes, because the final backup does not exist yet.
-func (d *deployment) howToKeep(data socialweb.ContractDataStatus, to string) string {
-	for _, g := range d.status.Guests {
-		if g.Contract == data.Contract && g.Award != "" && ptr.Deref(g.KeepSeconds, 0) > 0 {
-			return fmt.Sprintf("to keep it, run: kubectl infra undelete %s %s --award %s --replace && kubectl infra backup %[1]s %[2]s --claim", d.Name, to, g.Award)
-		}
-	}
-	return fmt.Sprintf("to restore its backup from %s, run: kubectl infra restore %s %s --from %s@%.8s",
-		data.Backups[0].Time.UTC().Format(time.RFC3339), d.Name, to, v1alpha1.BackupRepository(d.Name, data.Contract), data.Backups[0].ID)
-}
-
-// declared returns the named contract, or nil.
-func (d *deployment) declared(name string) *socialweb.Contract {
-	if i := slices.IndexFunc(d.spec.Contracts, func(c socialweb.Contract) bool { return c.Name == name }); i >= 0 {
-		return &d.spec.Contracts[i]
-	}
-	return nil
 }
 
 // ignoredOwners warns about new owner references that nothing acts on. The server itself deletes the

@@ -185,8 +185,8 @@ func (s *Store) bind(ctx context.Context, ref objectdb.Ref, obj runtime.Object) 
 		return nil, objectdb.URI{}, false, nil
 	}
 	if b.RepoName == "" {
-		if m = s.hub.defaultMount(ref.Workspace); m == nil {
-			return nil, objectdb.URI{}, false, s.hub.noDefault(ref.Workspace)
+		if m, err = s.defaultFor(ref, obj); m == nil || err != nil {
+			return nil, objectdb.URI{}, false, err
 		}
 		b.RepoName = m.Name
 		s.mapper.SetBinding(obj, b)
@@ -214,6 +214,24 @@ func (s *Store) bind(ctx context.Context, ref objectdb.Ref, obj runtime.Object) 
 		return nil, objectdb.URI{}, false, writable(m)
 	}
 	return m, uri, true, nil
+}
+
+// defaultFor returns the repository of a new object that names none. The mount is nil if the object
+// gets no record.
+func (s *Store) defaultFor(ref objectdb.Ref, obj runtime.Object) (*mount, error) {
+	chooser, chooses := s.mapper.(mapping.Chooser)
+	m := s.hub.defaultMount(ref.Workspace)
+	if m != nil && chooses {
+		return m, chooser.CheckDefault(obj)
+	}
+	if m != nil {
+		return m, nil
+	}
+	err := s.hub.noDefault(ref.Workspace)
+	if err == nil && chooses && chooser.RequiresRecord(obj) {
+		err = fmt.Errorf("%w: spec.private is false, but there is no default AtprotoRepo: create one, or name another one in spec.record", ErrNoSuchRepo)
+	}
+	return nil, err
 }
 
 // writable returns an error unless the repository's access allows public writes.

@@ -7660,7 +7660,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 					},
 					"private": {
 						SchemaProps: spec.SchemaProps{
-							Description: "private is true if the object has no record. Setting this field on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets this field on every object without a record, so that the object remains private wherever you recreate it. Binding the object to a record clears the field.",
+							Description: "private is true if the object has no record, and false if you have chosen to publish its scripts. Without that choice, the server refuses to write the first userData or data.prepare to a record. Naming a record at creation, or binding a private object, sets the field to false. Setting it to true on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets the field to true on every object without a record, so that the object remains private wherever you recreate it.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -9158,7 +9158,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 					},
 					"private": {
 						SchemaProps: spec.SchemaProps{
-							Description: "private is true if the object has no record. Setting this field on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets this field on every object without a record, so that the object remains private wherever you recreate it. Binding the object to a record clears the field.",
+							Description: "private is true if the object has no record, and false if you have chosen to publish its scripts. Without that choice, the server refuses to write the first userData or data.prepare to a record. Naming a record at creation, or binding a private object, sets the field to false. Setting it to true on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets the field to true on every object without a record, so that the object remains private wherever you recreate it.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},

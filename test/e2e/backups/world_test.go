@@ -94,7 +94,7 @@ const startNotes = "#!/bin/sh\nmkdir -p /srv/notes\necho started >>/srv/notes/lo
 // manifest returns an Infra that backs up one directory. The optional JSON fields extend the
 // contract's data and its entry in spec.backups.
 func (w *world) manifest(name, userData, path, dataFields, backupFields string) string {
-	return fmt.Sprintf(`{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": %q}, "spec": {
+	return fmt.Sprintf(`{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": %q}, "spec": {"private": false,
 		"contracts": [{"name": "front", "state": "Requested", "replace": "OnChange", "bidderDids": ["%s"], "userData": %q, "data": {%s "paths": [%q]}}],
 		"backups": [{%s "contract": "front"}]}}`, name, strings.Join(w.hostDIDs(), `", "`), userData, dataFields, path, backupFields)
 }

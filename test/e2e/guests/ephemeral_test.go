@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -28,34 +29,41 @@ func ephemeralInfras() typed.EphemeralInfraInterface {
 	return plane.Admin().Infra.SocialwebV1alpha1().EphemeralInfras()
 }
 
-// ACC29-EPHEMERAL-END: When an EphemeralInfra reaches its deadline, its guest must end. The object
-// and its record must then be deleted. The test writes the record directly, with a backdated
-// createdAt. If the guest is not ready before the deadline, the test retries with more time.
-func TestEphemeralEnd(t *testing.T) {
-	t.Parallel()
-	install(t)
+// nearDeadline returns a running EphemeralInfra whose deadline is near, and its record. It writes the record directly,
+// with a backdated createdAt. If the guest is not ready before the deadline, it retries with more time.
+func nearDeadline(t *testing.T) (*v1alpha1.EphemeralInfra, map[string]any) {
+	t.Helper()
 	alice := plane.Account(t, requesterAccount)
-	var o *v1alpha1.EphemeralInfra
 	for left := leftAtFirst; ; left *= 2 {
 		if left > ttl {
 			t.Fatalf("no guest within %s", ttl)
 		}
 		name := harness.Name(t)
-		alice.Put(t, harness.EphemeralInfraCollection, name, map[string]any{
+		record := map[string]any{
 			"createdAt":  time.Now().Add(left - ttl).UTC().Format("2006-01-02T15:04:05.000Z"),
 			"ttlSeconds": int(ttl / time.Second),
 			"contracts":  []any{map[string]any{"name": "web", "state": "requested"}},
-		})
-		o = harness.Await(t, ephemeralInfras().Watch, name, func(o *v1alpha1.EphemeralInfra) error {
+		}
+		alice.Put(t, harness.EphemeralInfraCollection, name, record)
+		o := harness.Await(t, ephemeralInfras().Watch, name, func(o *v1alpha1.EphemeralInfra) error {
 			if !late(o) && o.Status.Phase != v1alpha1.PhaseDeployed {
 				return fmt.Errorf("phase = %s, contracts = %s; want Deployed", o.Status.Phase, o.Status.Contracts)
 			}
 			return nil
 		})
 		if !late(o) {
-			break
+			return o, record
 		}
 	}
+}
+
+// ACC29-EPHEMERAL-END: When an EphemeralInfra reaches its deadline, its guest must end. The object
+// and its record must then be deleted.
+func TestEphemeralEnd(t *testing.T) {
+	t.Parallel()
+	install(t)
+	alice := plane.Account(t, requesterAccount)
+	o, _ := nearDeadline(t)
 	c, err := plane.Admin().Infra.SocialwebV1alpha1().ComputeContracts().Get(t.Context(), "einfra-"+o.Name+"-web", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -73,6 +81,32 @@ func TestEphemeralEnd(t *testing.T) {
 	}
 }
 
+// Another client extends a running job, whose guest must outlive the old deadline. Meanwhile, the guest of
+// an Infra that names no onPowerOff powers itself off, and must start again with its files.
+func TestGuestsEndOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	install(t)
+	job, record := nearDeadline(t)
+	record["ttlSeconds"] = 3600
+	plane.Account(t, requesterAccount).Put(t, harness.EphemeralInfraCollection, job.Name, record)
+
+	ed, plain := editor(t), plane.Infra(t, requested("web")).Name
+	ed.Run(t, "wait", "infra/"+plain, "--for=condition=Ready", "--timeout=2m")
+	ed.Run(t, "infra", "exec", plain, "--", "sh", "-c", "echo mine >kept; setsid sh -c 'sleep 1; poweroff' >/dev/null 2>&1 </dev/null &")
+	ed.Run(t, "wait", "infra/"+plain, "--for=condition=GuestStopped", "--timeout=2m")
+	ed.Run(t, "infra", "start", plain)
+	require.Equal(t, "mine", strings.TrimSpace(ed.Run(t, "infra", "exec", plain, "--", "cat", "kept")))
+	require.Empty(t, ed.Run(t, "get", "infra", plain, "-o", "jsonpath={.spec.contracts[0].onPowerOff}"))
+
+	time.Sleep(time.Until(job.Status.ExpiresAt.Add(3 * time.Second))) // Only time can show that nothing happens.
+	extended, err := ephemeralInfras().Get(t.Context(), job.Name, metav1.GetOptions{})
+	require.NoError(t, err)
+	require.Equal(t, time.Hour, extended.Status.ExpiresAt.Sub(extended.CreationTimestamp.Time))
+	require.Equal(t, v1alpha1.PhaseDeployed, extended.Status.Phase)
+	ed.Run(t, "infra", "exec", "einf/"+job.Name, "--", "true")
+	ed.Run(t, "delete", "einf", job.Name)
+}
+
 // late reports whether the deadline has already passed.
 func late(o *v1alpha1.EphemeralInfra) bool {
 	return o.Status.EndedAt != nil || o.DeletionTimestamp != nil || meta.IsStatusConditionTrue(o.Status.Conditions, v1alpha1.ConditionExpiredAtFirstSight)
@@ -88,6 +122,7 @@ func TestPowerOffCompletes(t *testing.T) {
 kind: EphemeralInfra
 metadata: {name: `+name+`}
 spec:
+  private: true
   ttlSecondsAfterFinished: 3600
   contracts:
   - name: job

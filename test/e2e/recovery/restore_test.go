@@ -51,7 +51,7 @@ func manifest(kind, name, spec string) string {
 }
 
 func front(userData string) string {
-	return fmt.Sprintf(`{"name": "front", "state": "Requested", "replace": "OnChange", "userData": %q}`, "#!/bin/sh\n"+userData)
+	return fmt.Sprintf(`{"name": "front", "state": "Requested", "replace": "OnChange", "onPowerOff": "Release", "userData": %q}`, "#!/bin/sh\n"+userData)
 }
 
 // The test restores a requester's objects and its host's objects into empty clusters. The restore
@@ -62,8 +62,8 @@ func TestRestoredObjectsRentNoSecondGuest(t *testing.T) {
 	old, k := w.requester, w.newRequester()
 	k.Run(t, "delete", "arepo", "default")
 
-	web := manifest("Infra", "web", `"contracts": [`+front(countRuns)+`, {"name": "back"}], "secrets": [{"contract": "back", "secretRef": {"name": "token"}}]`)
-	job := manifest("Infra", "job", `"contracts": [`+front("poweroff\n")+`]`)
+	web := manifest("Infra", "web", `"private": false, "contracts": [`+front(countRuns)+`, {"name": "back"}], "secrets": [{"contract": "back", "secretRef": {"name": "token"}}]`)
+	job := manifest("Infra", "job", `"private": false, "contracts": [`+front("poweroff\n")+`]`)
 	old.create(web, job, manifest("ComputeContract", "alone", ""),
 		manifest("Infra", "private", `"private": true, "contracts": [`+front(countRuns)+`]`),
 		manifest("EphemeralInfra", "private-job", `"private": true, "ttlSeconds": 3600, "ttlSecondsAfterFinished": 3600, "contracts": [`+front("poweroff\n")+`]`))

@@ -30,6 +30,7 @@ const original = `apiVersion: socialweb.computer/v1alpha1
 kind: Infra
 metadata: {name: web}
 spec:
+  private: false
   contracts:
   - name: vm
     state: Requested

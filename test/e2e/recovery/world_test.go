@@ -75,7 +75,8 @@ var reasonOf = testinstallation.ReasonOf
 func (i *installation) request(name, userData string) {
 	i.t.Helper()
 	i.RunIn(i.t, fmt.Sprintf(`{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": %q},
-		"spec": {"contracts": [{"name": "front", "state": "Requested", "replace": "OnChange", "userData": %q}]}}`, name, "#!/bin/sh\n"+userData), "create", "-f", "-")
+		"spec": {"private": false, "contracts": [{"name": "front", "state": "Requested", "replace": "OnChange", "onPowerOff": "Release", "userData": %q}]}}`,
+		name, "#!/bin/sh\n"+userData), "create", "-f", "-")
 }
 
 // world consists of a requester and a host. Each has an account on a separate instance of the

@@ -11,6 +11,7 @@ type (
 	Indexed            = recordmap.Indexed
 	Transitioner       = recordmap.Transitioner
 	Concluder          = recordmap.Concluder
+	Chooser            = recordmap.Chooser
 	Pruner             = recordmap.Pruner
 	Releaser           = recordmap.Releaser
 	StatusFollower     = recordmap.StatusFollower

@@ -86,10 +86,12 @@ type InfraSpec struct {
 	// record is deleted.
 	// +optional
 	Record *RecordBinding `json:"record,omitempty"`
-	// private is true if the object has no record. Setting this field on an existing object deletes
-	// the record, unless the deletion policy is Retain. Requests for guests are still public. The
-	// server sets this field on every object without a record, so that the object remains private
-	// wherever you recreate it. Binding the object to a record clears the field.
+	// private is true if the object has no record, and false if you have chosen to publish its
+	// scripts. Without that choice, the server refuses to write the first userData or data.prepare to
+	// a record. Naming a record at creation, or binding a private object, sets the field to false.
+	// Setting it to true on an existing object deletes the record, unless the deletion policy is
+	// Retain. Requests for guests are still public. The server sets the field to true on every
+	// object without a record, so that the object remains private wherever you recreate it.
 	// +optional
 	Private *bool `json:"private,omitempty"`
 	// replaceUnreachableAfterSeconds is how many seconds a guest may be unreachable before it is

@@ -164,7 +164,7 @@ func validateBackupTokens(annotations map[string]string) field.ErrorList {
 	return errs
 }
 
-// dataWarnings warns if a contract has only one of data and an entry in spec.backups.
+// dataWarnings warns if a write removes only one of a contract's data and its entry in spec.backups.
 func dataWarnings(spec *socialweb.InfraSpec) []string {
 	var warnings []string
 	for i := range spec.Contracts {

@@ -61,15 +61,25 @@ func anyKey(line string, is func(algorithm, key string) bool) bool {
 func SSHKeyWarnings(keys []string, path *field.Path) []string {
 	var warnings []string
 	for i, line := range keys {
-		if !anyKey(line, isWellFormed) {
-			warnings = append(warnings, path.Index(i).String()+": the key is incomplete and cannot be used to log in: copy the line of the .pub file again")
-		} else if anyKey(line, isDSA) {
-			warnings = append(warnings, path.Index(i).String()+": guests do not accept DSA keys: create a key with ssh-keygen -t ed25519")
-		} else if option := unsupportedOption(line); option != "" {
-			warnings = append(warnings, fmt.Sprintf("%s: guests do not support the option %s, so the key cannot be used to log in: remove the option", path.Index(i), option))
+		if problem := keyProblem(line); problem != "" {
+			warnings = append(warnings, path.Index(i).String()+": "+problem)
 		}
 	}
 	return warnings
+}
+
+// keyProblem returns why an authorized_keys line cannot be used to log in, or "".
+func keyProblem(line string) string {
+	if !anyKey(line, isWellFormed) {
+		return "the key is incomplete and cannot be used to log in: copy the line of the .pub file again"
+	}
+	if anyKey(line, isDSA) {
+		return "guests do not accept DSA keys: create a key with ssh-keygen -t ed25519"
+	}
+	if option := unsupportedOption(line); option != "" {
+		return fmt.Sprintf("guests do not support the option %s, so the key cannot be used to log in: remove the option", option)
+	}
+	return ""
 }
 
 func isDSA(algorithm, _ string) bool { return algorithm == "ssh-dss" }

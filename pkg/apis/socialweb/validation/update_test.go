@@ -1,7 +1,6 @@
 package validation
 
 import (
-	"strings"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -82,14 +81,5 @@ func TestWarnings(t *testing.T) {
 	infra.Spec.Contracts[1].UserData = "-----BEGIN RSA PRIVATE KEY-----"
 	if w := InfraWarnings(&infra.Spec); len(w) != 1 {
 		t.Errorf("a private key in userData: want one warning, got %v", w)
-	}
-}
-
-func TestRepeatedPortNumberCausesAWarning(t *testing.T) {
-	infra := newInfra(t)
-	infra.Spec.Contracts[1].Ports = []socialweb.ContractPort{{Name: "http", Port: 80}, {Name: "https", Port: 443}, {Name: "web", Port: 80}}
-	const want = `spec.contracts[1].ports[2].port: 80 is also the number of port "http"`
-	if w := InfraWarnings(&infra.Spec); len(w) != 1 || !strings.HasPrefix(w[0], want) {
-		t.Errorf("got warnings %q, want one that starts with %q", w, want)
 	}
 }

@@ -28,14 +28,6 @@ func InfraWarnings(spec *socialweb.InfraSpec) []string {
 		if !ptr.Deref(spec.Private, false) && holdsPrivateKey(c.UserData) {
 			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].userData: contains a private key, and userData is published in the record: use spec.secrets", i))
 		}
-		warnings = append(warnings, SSHKeyWarnings(c.SSHAuthorizedKeys, field.NewPath("spec", "contracts").Index(i).Child("sshAuthorizedKeys"))...)
-		for n, p := range c.Ports {
-			// A duplicate port number is a warning instead of an error, because existing objects
-			// and records must stay valid.
-			if first := slices.IndexFunc(c.Ports, func(o socialweb.ContractPort) bool { return o.Port == p.Port }); first < n {
-				warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].ports[%d].port: %d is also the number of port %q, so no bidder can host the contract: remove one of them", i, n, p.Port, c.Ports[first].Name))
-			}
-		}
 		if !slices.Contains(policies, c.Policy) {
 			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].policy: %q is not one of %s: the contract waits for a custom fulfiller that implements this policy", i, printable.Value(c.Policy), strings.Join(policies[1:], ", ")))
 		}

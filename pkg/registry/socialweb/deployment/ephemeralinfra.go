@@ -1,12 +1,15 @@
 package deployment
 
 import (
+	"context"
+
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 	"socialweb.computer/infra-apiserver/pkg/registry"
+	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/record"
 )
 
 // EphemeralInfra returns the registry definition of EphemeralInfra.
@@ -24,9 +27,17 @@ func EphemeralInfra() registry.Kind {
 			ephemeral(from).Status.DeepCopyInto(&ephemeral(to).Status)
 		}
 	}
-	k.Validate = func(o runtime.Object) field.ErrorList { return validation.ValidateEphemeralInfraCreate(ephemeral(o)) }
+	complete := k.Complete
+	k.Complete = func(ctx context.Context, o, old runtime.Object) {
+		if complete(ctx, o, old); old != nil {
+			record.ExtendDeadline(&ephemeral(old).ObjectMeta, &ephemeral(o).Spec, &ephemeral(o).Status)
+		}
+	}
+	k.Validate = func(o runtime.Object) field.ErrorList {
+		return orMistakes(validation.ValidateEphemeralInfraCreate(ephemeral(o)), o, k.New())
+	}
 	k.ValidateUpdate = func(o, old runtime.Object) field.ErrorList {
-		return validation.ValidateEphemeralInfraUpdate(ephemeral(o), ephemeral(old))
+		return orMistakes(validation.ValidateEphemeralInfraUpdate(ephemeral(o), ephemeral(old)), o, old)
 	}
 	k.ValidateStatusUpdate = func(o, old runtime.Object) field.ErrorList {
 		return validation.ValidateEphemeralInfraStatusUpdate(ephemeral(o), ephemeral(old))

@@ -24,9 +24,11 @@ func Infra() registry.Kind {
 			infra(from).Status.DeepCopyInto(&infra(to).Status)
 		}
 	}
-	k.Validate = func(o runtime.Object) field.ErrorList { return validation.ValidateInfraCreate(infra(o)) }
+	k.Validate = func(o runtime.Object) field.ErrorList {
+		return orMistakes(validation.ValidateInfraCreate(infra(o)), o, k.New())
+	}
 	k.ValidateUpdate = func(o, old runtime.Object) field.ErrorList {
-		return validation.ValidateInfraUpdate(infra(o), infra(old))
+		return orMistakes(validation.ValidateInfraUpdate(infra(o), infra(old)), o, old)
 	}
 	k.ValidateStatusUpdate = func(o, old runtime.Object) field.ErrorList {
 		return validation.ValidateInfraStatusUpdate(infra(o), infra(old))

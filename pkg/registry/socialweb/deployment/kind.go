@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
 	"socialweb.computer/infra-apiserver/internal/model/origin"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -51,7 +52,7 @@ func common(resource, singular, short string, p parts) registry.Kind {
 				completeStates(spec, &socialweb.InfraSpec{})
 				completeSecretRefs(spec, &socialweb.InfraSpec{})
 				trackClaims(status, spec, &socialweb.InfraSpec{})
-				completeNew(ctx, spec)
+				completeNew(ctx, spec, restored(obj))
 				return
 			}
 			was, _ := p(old)
@@ -60,10 +61,11 @@ func common(resource, singular, short string, p parts) registry.Kind {
 			trackClaims(status, spec, was)
 			complete(ctx, spec, was, registry.IsManifest(obj))
 		},
+		Canonicalize: func(obj runtime.Object) { delete(obj.(metav1.Object).GetAnnotations(), annotation.Restored) },
 		Created: func(sent, is runtime.Object) []string {
 			was, _ := p(sent)
 			now, _ := p(is)
-			return append(publishedWarnings(was, now), unpublishedWarnings(was, now)...)
+			return unpublishedWarnings(was, now)
 		},
 		Columns: columns(p),
 	}

@@ -1,9 +1,8 @@
 package deployment
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"slices"
 
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/utils/ptr"
@@ -11,44 +10,48 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// completeNew marks a new object as private if its request contains `record: null`.
-func completeNew(ctx context.Context, spec *socialweb.InfraSpec) {
-	if spec.Record == nil && spec.Private == nil && requestFieldsFrom(ctx).noRecord {
+// completeNew sets spec.private of a new object. `record: null` makes the object private, and naming a
+// record is the choice to publish.
+func completeNew(ctx context.Context, spec *socialweb.InfraSpec, restored bool) {
+	switch {
+	case spec.Private != nil:
+	case requestFieldsFrom(ctx).noRecord && spec.Record == nil:
 		spec.Private = new(true)
-	}
-	if !ptr.Deref(spec.Private, false) {
-		spec.Private = nil // Store false as unset.
+	case spec.Record != nil && !restored:
+		spec.Private = new(false)
 	}
 }
 
 // complete makes spec.record and spec.private consistent after an update. If the two fields
 // conflict, the changed field takes precedence. If a manifest omits both fields, they keep their
-// stored values.
+// stored values. Validation rejects the contradictions that remain.
 func complete(ctx context.Context, spec, old *socialweb.InfraSpec, manifest bool) {
+	sent := requestFieldsFrom(ctx)
 	if manifest {
 		keepDeletionPolicy(ctx, spec, old)
+		sent.private = spec.Private
 	}
 	switch {
-	case spec.Record != nil && old.Record == nil && requestFieldsFrom(ctx).patchesPrivate: // Validation rejects this contradiction.
-	case spec.Record != nil && old.Record == nil, spec.Record != nil && !ptr.Deref(spec.Private, false):
-		spec.Private = nil // A patch that adds a binding still contains the old value of private.
-	case spec.Record != nil && apiequality.Semantic.DeepEqual(spec.Record, old.Record):
-		spec.Record = nil // The update sets private, which unbinds the record.
-	case spec.Private != nil && !*spec.Private: // Validation rejects this case, because no repository is named.
+	case old.Record == nil && spec.Record == nil:
+		if ptr.Deref(spec.Private, true) {
+			spec.Private = old.Private
+		}
 	case old.Record == nil:
-		spec.Private = old.Private
-	case manifest && spec.Private == nil && !requestFieldsFrom(ctx).noRecord:
-		spec.Record = old.Record.DeepCopy()
+		if !ptr.Deref(sent.private, false) { // A patch that adds a binding still contains the old value of private.
+			spec.Private = new(false)
+		}
+	case ptr.Deref(spec.Private, false):
+		if apiequality.Semantic.DeepEqual(spec.Record, old.Record) {
+			spec.Record = nil // The update sets private, which unbinds the record.
+		}
+	case spec.Record == nil && (sent.noRecord || !manifest && sent.private == nil):
+		spec.Private = sent.private // The update unbinds the object, which ends the earlier choice.
+	default:
+		spec.Record = cmp.Or(spec.Record, old.Record.DeepCopy())
+		if manifest {
+			spec.Private = cmp.Or(spec.Private, old.Private)
+		}
 	}
-}
-
-// publishedWarnings warns if user data became public because the request set neither spec.record
-// nor spec.private.
-func publishedWarnings(sent, is *socialweb.InfraSpec) []string {
-	if sent.Record != nil || is.Record == nil || !slices.ContainsFunc(is.Contracts, func(c socialweb.Contract) bool { return c.UserData != "" }) {
-		return nil
-	}
-	return []string{fmt.Sprintf("spec.record was omitted: the contracts, including userData, are public in the repository of the default AtprotoRepo %q; set spec.private: true to keep the object private", is.Record.RepoRef.Name)}
 }
 
 // unpublishedWarnings warns if a new object is private only because the workspace has no default

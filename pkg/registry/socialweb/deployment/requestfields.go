@@ -18,8 +18,8 @@ type requestFields struct {
 	noRecord bool
 	// policyOmitted is true if spec.record has no deletionPolicy.
 	policyOmitted bool
-	// patchesPrivate is true if a patch contains `private: true`. In an update, that may only be the old value.
-	patchesPrivate bool
+	// private is the value that a patch states for spec.private. In an update, that field may only have its old value.
+	private *bool
 }
 
 type requestFieldsKey struct{}
@@ -32,14 +32,17 @@ func WithBody(ctx context.Context, body []byte) context.Context {
 		read = func(data []byte, to any, _ ...yaml.JSONOpt) error { return json.Unmarshal(data, to) }
 	}
 	var o struct {
-		Spec struct{ Record, Private json.RawMessage }
+		Spec struct {
+			Record  json.RawMessage
+			Private *bool
+		}
 	}
 	if err := read(body, &o); err != nil {
 		return ctx // The decoder reports malformed input.
 	}
 	s := requestFields{noRecord: string(o.Spec.Record) == "null"}
 	if info, ok := request.RequestInfoFrom(ctx); ok && info.Verb == "patch" {
-		s.patchesPrivate = string(o.Spec.Private) == "true"
+		s.private = o.Spec.Private
 	}
 	var binding struct{ DeletionPolicy string }
 	s.policyOmitted = json.Unmarshal(o.Spec.Record, &binding) == nil && binding.DeletionPolicy == ""

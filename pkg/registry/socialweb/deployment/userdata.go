@@ -8,7 +8,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // userDataWarnings reports the user data that the guests would reject or partly ignore.
@@ -17,22 +16,8 @@ func userDataWarnings(spec *socialweb.InfraSpec) []string {
 	for i := range spec.Contracts {
 		c := &spec.Contracts[i]
 		cloudImage := strings.Contains(c.Image, "://") // only cloud images have a URL
-		for _, w := range slices.Concat(userdata.Check([]byte(c.UserData), cloudImage), hiddenData(c), restoredAccounts(c)) {
+		for _, w := range slices.Concat(userdata.Check([]byte(c.UserData), cloudImage), restoredAccounts(c)) {
 			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].userData: %s", i, printable.Line(w)))
-		}
-	}
-	return warnings
-}
-
-// hiddenData reports the data paths over which the user data mounts a file system.
-func hiddenData(c *socialweb.Contract) (warnings []string) {
-	if c.Data == nil {
-		return nil
-	}
-	mounted := &v1alpha1.ContractData{Paths: userdata.MountPoints([]byte(c.UserData))}
-	for i, dir := range c.Data.Paths {
-		if mounted.Covers(dir) {
-			warnings = append(warnings, fmt.Sprintf("mounts hides the restored files of data.paths[%d], because a restore precedes the user data: choose another mount point", i))
 		}
 	}
 	return warnings

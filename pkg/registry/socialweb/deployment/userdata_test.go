@@ -23,16 +23,16 @@ func TestUserDataWarnings(t *testing.T) {
 	}
 }
 
-func TestMountOverDataGetsAWarning(t *testing.T) {
+func TestMountOverDataIsRefused(t *testing.T) {
 	t.Parallel()
 	for mounts, want := range map[string]int{
 		"[[vdb, /srv/db]]": 1, "[[vdb, /srv/, ext4]]": 1, "[[vdb, /srv/d]]": 0, "[[vdb, null], [vdc], [vdd, ''], x]": 0, "7": 0,
 	} {
-		got := userDataWarnings(&socialweb.InfraSpec{Contracts: []socialweb.Contract{{
+		got := hiddenData(&socialweb.InfraSpec{Contracts: []socialweb.Contract{{
 			UserData: "#cloud-config\nmounts: " + mounts, Image: "https://example.com/debian.qcow2", Data: &socialweb.ContractData{Paths: []string{"/srv/db"}},
-		}}})
+		}}}, &socialweb.InfraSpec{})
 		if len(got) != want {
-			t.Errorf("mounts %s: warnings = %q, want %d", mounts, got, want)
+			t.Errorf("mounts %s: errors = %q, want %d", mounts, got, want)
 		}
 	}
 }

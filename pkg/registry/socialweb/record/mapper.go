@@ -194,12 +194,14 @@ func (m mapper) Binding(obj runtime.Object) recordmap.Binding {
 // SetBinding implements recordmap.Mapper.
 func (m mapper) SetBinding(obj runtime.Object, b recordmap.Binding) {
 	spec := m.parts(obj).spec
-	spec.Private = nil
 	if b.RepoName == "" {
-		if spec.Record = nil; b.Private {
+		if spec.Record, spec.Private = nil, nil; b.Private {
 			spec.Private = new(true)
 		}
 		return
+	}
+	if spec.Private != nil { // Binding a private object is the choice to publish.
+		spec.Private = new(false)
 	}
 	policy := socialweb.DeletionDelete
 	if b.Retain {

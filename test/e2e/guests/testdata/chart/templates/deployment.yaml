@@ -3,6 +3,7 @@ kind: {{ .Values.kind }}
 metadata:
   name: {{ .Release.Name }}
 spec:
+  private: false
   {{- if eq .Values.kind "EphemeralInfra" }}
   ttlSecondsAfterFinished: 3600
   {{- end }}

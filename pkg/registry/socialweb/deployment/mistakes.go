@@ -1,0 +1,67 @@
+package deployment
+
+import (
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/internal/guest/userdata"
+	"socialweb.computer/infra-apiserver/internal/model/annotation"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
+)
+
+// restored reports whether a write puts back what the deployment had.
+func restored(obj runtime.Object) bool {
+	return obj.(metav1.Object).GetAnnotations()[annotation.Restored] == "true"
+}
+
+// orMistakes returns the errors of an invalid object. For a valid one, it returns the mistakes that
+// the write would add. In a creation, old is an empty object.
+func orMistakes(invalid field.ErrorList, obj, old runtime.Object) field.ErrorList {
+	if len(invalid) > 0 || restored(obj) {
+		return invalid
+	}
+	_, spec := SpecOf(obj)
+	_, was := SpecOf(old)
+	errs := slices.Concat(validation.ValidateChanges(spec, was), hiddenData(spec, was))
+	if _, ok := obj.(*socialweb.Infra); ok {
+		return append(errs, validation.ValidateRenames(infra(obj), infra(old))...)
+	}
+	return append(errs, validation.ValidateExtension(ephemeral(obj), ephemeral(old))...)
+}
+
+// hiddenData rejects a change after which the user data mounts a file system over a data path.
+func hiddenData(spec, old *socialweb.InfraSpec) (errs field.ErrorList) {
+	for i := range spec.Contracts {
+		c := &spec.Contracts[i]
+		var was socialweb.Contract
+		if n := slices.IndexFunc(old.Contracts, func(o socialweb.Contract) bool { return o.Name == c.Name }); n >= 0 {
+			was = old.Contracts[n]
+		}
+		if c.Data == nil || was.Data != nil && c.UserData == was.UserData && slices.Equal(c.Data.Paths, was.Data.Paths) {
+			continue
+		}
+		known := hiddenPaths(&was)
+		for _, dir := range hiddenPaths(c) {
+			if !slices.Contains(known, dir) {
+				errs = append(errs, field.Forbidden(field.NewPath("spec", "contracts").Index(i).Child("userData"),
+					fmt.Sprintf("mounts would hide the restored files of %q in data.paths, because a restore precedes the user data: choose another mount point", dir)))
+			}
+		}
+	}
+	return errs
+}
+
+// hiddenPaths returns the data paths over which the user data mounts a file system.
+func hiddenPaths(c *socialweb.Contract) []string {
+	if c.Data == nil {
+		return nil
+	}
+	mounted := &v1alpha1.ContractData{Paths: userdata.MountPoints([]byte(c.UserData))}
+	return slices.DeleteFunc(slices.Clone(c.Data.Paths), func(dir string) bool { return !mounted.Covers(dir) })
+}
