@@ -63,10 +63,6 @@ func unsaved(c *socialweb.ComputeContract) string {
 	return ", so changes since " + c.Status.Data.Backups[0].Time.UTC().Format(time.RFC3339) + " are not backed up"
 }
 
-// shutdownLimits says which writes a move can lose. It names the hook even if no backup has seen one, because a hook may be newer.
-const shutdownLimits = "; only a Compose project and the systemd units that data.prepare has started are shut down, so other programs lose what they keep " +
-	"only in memory, and an /etc/infra/before-backup that writes a dump must first stop the writers when INFRA_BACKUP is final"
-
 // missingPaths returns a clause that names the declared paths which a guest lacks, or "" if the guest
 // reports none. Such a path is often mistyped, so the intended directory has no backup.
 func missingPaths(c *socialweb.ComputeContract) string {
@@ -96,7 +92,7 @@ func (w Warner) contractDataFate(ctx context.Context, old, updated *deployment, 
 	case from != "":
 		return fmt.Sprintf("the new guest starts from backup %s, without later changes", from)
 	}
-	return "the directories in data.paths move to the new guest" + missingPaths(c) + shutdownLimits
+	return "the directories in data.paths move to the new guest" + missingPaths(c)
 }
 
 // restores reports whether a write replaces the guest of a requested contract by changing
