@@ -124,7 +124,7 @@ func (k kcp) export(ctx context.Context) (string, error) {
 	if len(report.Faults) > 0 {
 		return "", fmt.Errorf("%s: %s", report.Faults[0].Fault, report.Faults[0].Remedy)
 	}
-	if err := applyManifests(ctx, provider, testplane.DeployBase, "namespaces.yaml"); err != nil {
+	if err := applyManifests(ctx, provider, testplane.DeployBase, testplane.CredentialsManifest); err != nil {
 		return "", err
 	}
 	return setup.DefaultExport + " in " + providerWorkspace, errors.Join(

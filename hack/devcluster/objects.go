@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
@@ -29,7 +30,8 @@ const tokenLifetime = 365 * 24 * time.Hour
 // readManifests returns the objects in YAML files of the checkout.
 func readManifests(dir string, names ...string) (objects []*unstructured.Unstructured, _ error) {
 	for _, name := range names {
-		read, err := manifest.Read(os.DirFS(dir), name)
+		file := filepath.Join(dir, name)
+		read, err := manifest.Read(os.DirFS(filepath.Dir(file)), filepath.Base(file))
 		if err != nil {
 			return nil, err
 		}

@@ -1,10 +1,8 @@
 # Resources common to all installations. The base does not include etcd, so combine it with a
-# component, as ../default does.
+# component, as ../default does. Apply ../namespaces first.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
-- namespace.yaml
-- namespaces.yaml
 - quota.yaml
 - serviceaccount.yaml
 - rbac.yaml

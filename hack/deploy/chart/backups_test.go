@@ -97,6 +97,15 @@ func TestClaimAndNamespacesAreNotPruned(t *testing.T) {
 	}
 }
 
+// `kubectl delete -k` ignores the annotations that protect an object from Helm, Flux and Argo CD.
+func TestDeletingTheKustomizationKeepsTheData(t *testing.T) {
+	for id := range installation(t, "etcd", "backups", "gateway", "cert-manager") {
+		if strings.HasPrefix(id, "v1 Namespace ") || strings.HasPrefix(id, "v1 PersistentVolumeClaim ") {
+			t.Errorf("the kustomization includes %s", id)
+		}
+	}
+}
+
 func TestDefaultBucketRequiresNoClaim(t *testing.T) {
 	d, claim := backupObjects(t, set(Values{}, "backups.s3SecretName", "bucket"))
 	pod := d.Spec.Template.Spec

@@ -35,12 +35,13 @@ type Values = map[string]any
 // and the Helm values with which they are rendered.
 var parts = []struct {
 	dir    string
-	files  []string // If it is nil, all rendered files are included.
+	files  []string // If it is nil, the rendered files that no earlier part has are included.
 	values Values
 }{
+	{"namespaces", []string{"namespaces.yaml"}, nil},
 	{"base", nil, Values{"etcd": Values{"enabled": false}, "externalEtcd": Values{"servers": externalEtcd}}},
 	{"components/etcd", []string{"etcd.yaml"}, nil},
-	{"components/backups", []string{"backups.yaml"}, Values{"backups": Values{"enabled": true}}},
+	{"backup-volume", []string{"backups.yaml"}, Values{"backups": Values{"enabled": true}}},
 	{"components/gateway", []string{"gateway.yaml"}, Values{"gateway": Values{"enabled": true}}},
 	{"components/cert-manager", []string{"cert-manager.yaml"}, Values{"certManager": Values{"enabled": true}}},
 }
@@ -77,16 +78,18 @@ func Render(dir, namespace string, values Values) (map[string]string, error) {
 // Files returns the kustomization's generated files by path.
 func Files(dir string) (map[string]string, error) {
 	out := map[string]string{}
+	var taken []string
 	for _, p := range parts {
 		rendered, err := Render(dir, Namespace, p.values)
 		if err != nil {
 			return nil, err
 		}
 		for name, text := range rendered {
-			if p.files == nil || slices.Contains(p.files, name) {
+			if p.files == nil && !slices.Contains(taken, name) || slices.Contains(p.files, name) {
 				out[p.dir+"/"+name] = written + tidy(text)
 			}
 		}
+		taken = append(taken, p.files...)
 	}
 	return out, nil
 }

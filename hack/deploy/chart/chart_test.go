@@ -68,7 +68,7 @@ func TestFilesAreUpToDate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{"base", "components/etcd", "components/backups", "components/gateway", "components/cert-manager"} {
+	for _, dir := range []string{"namespaces", "backup-volume", "base", "components/etcd", "components/backups", "components/gateway", "components/cert-manager"} {
 		found, err := filepath.Glob(filepath.Join(deployed, dir, "*.yaml"))
 		if err != nil {
 			t.Fatal(err)
@@ -101,12 +101,23 @@ func TestSameObjects(t *testing.T) {
 		})
 	}
 	t.Run("the example", func(t *testing.T) {
-		compare(t, build(t, filesys.MakeFsOnDisk(), filepath.Join(deployed, "default")), kustomize(t, "etcd"))
+		compare(t, build(t, filesys.MakeFsOnDisk(), filepath.Join(deployed, "default")), installation(t, "etcd"))
 	})
 }
 
-// kustomize builds the base kustomization with the given components.
+// kustomize returns an installation with the objects that are applied separately.
 func kustomize(t *testing.T, components ...string) map[string]any {
+	t.Helper()
+	all := installation(t, components...)
+	maps.Copy(all, build(t, filesys.MakeFsOnDisk(), filepath.Join(deployed, "namespaces")))
+	if slices.Contains(components, "backups") {
+		maps.Copy(all, build(t, filesys.MakeFsOnDisk(), filepath.Join(deployed, "backup-volume")))
+	}
+	return all
+}
+
+// installation builds the base kustomization with the given components.
+func installation(t *testing.T, components ...string) map[string]any {
 	t.Helper()
 	const dir = "../../artifacts/deploy/"
 	return kustomizeText(t, "resources: ["+dir+"base]\ncomponents: ["+dir+"components/"+strings.Join(components, ", "+dir+"components/")+"]\n")

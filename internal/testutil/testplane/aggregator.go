@@ -19,9 +19,12 @@ const ServerName = "infra-apiserver.infra-system.svc"
 // DeployBase is the directory of the production manifests, relative to the module's root.
 const DeployBase = "artifacts/deploy/base"
 
-// AccountManifests lists the files in DeployBase that define the service accounts. The server and the controller
+// CredentialsManifest is the file that defines the namespace for credentials, relative to DeployBase.
+const CredentialsManifest = "../namespaces/namespaces.yaml"
+
+// AccountManifests lists the files, relative to DeployBase, that define the service accounts. The server and the controller
 // have only the permissions that these manifests grant.
-var AccountManifests = []string{"namespace.yaml", "namespaces.yaml", "serviceaccount.yaml", "rbac.yaml", "roles.yaml", "controller-rbac.yaml"}
+var AccountManifests = []string{"../namespaces/namespace.yaml", CredentialsManifest, "serviceaccount.yaml", "rbac.yaml", "roles.yaml", "controller-rbac.yaml"}
 
 // Served returns nil if two conditions hold. The aggregator must forward requests to the replicas,
 // and aggregated discovery must be up to date for this API. Both forwarding and discovery can lag

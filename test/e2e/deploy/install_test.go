@@ -49,7 +49,8 @@ func TestInstall(t *testing.T) {
 	k := plane.Kubectl(t)
 	address := removeHarnessServer(t, k)
 	dir := overlay(t, root, address, port)
-	out := k.Run(t, "apply", "--server-side", "--validate=strict", "-k", dir)
+	out := k.Run(t, "apply", "--server-side", "--validate=strict", "-k", root+"/artifacts/deploy/namespaces")
+	out += k.Run(t, "apply", "--server-side", "--validate=strict", "-k", dir)
 	if n := strings.Count(out, "serverside-applied"); n < 35 {
 		t.Errorf("only %d objects were applied:\n%s", n, out)
 	}

@@ -1,9 +1,7 @@
-# Adds a volume for the backups of guests' data. Only one node can mount the volume, so the controller
-# has one replica, which stops before its successor starts.
+# Mounts the volume of ../../backup-volume for the backups of guests' data. Only one node can mount the
+# volume, so the controller has one replica, which stops before its successor starts.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-resources:
-- backups.yaml
 patches:
 - target: {kind: Deployment, name: infra-controller}
   patch: |
