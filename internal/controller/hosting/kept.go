@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/util/errorlog"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/validation"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -23,8 +24,8 @@ import (
 // because a provider sends no notification when it evicts a disk.
 const keptInterval = time.Minute
 
-// errKeptFailed replaces a provider's error, whose text may contain secrets.
-var errKeptFailed = errors.New("the provider failed to list or delete kept disks; run with -v=2 for details")
+// errKeptFailed replaces a provider's error, which is logged only once.
+var errKeptFailed = errors.New("the provider failed to list or delete kept disks")
 
 // KeptKey is the name of a provider.
 type KeptKey string
@@ -52,6 +53,8 @@ type KeptReconciler struct {
 	Providers map[string]provider.Provider
 	Host      string
 	Clock     clock.PassiveClock
+
+	failures errorlog.Log
 }
 
 // Reconcile reconciles the kept disks of one provider.
@@ -62,8 +65,8 @@ func (r *KeptReconciler) Reconcile(ctx context.Context, k KeptKey) (requeueAt ti
 		return time.Time{}, nil
 	}
 	disks, err := keeper.Kept(ctx)
+	r.failures.Report(ctx, err, "Provider failed to list kept disks", k)
 	if err != nil {
-		klog.FromContext(ctx).V(2).Info("Provider error details", "err", err)
 		return time.Time{}, errKeptFailed
 	}
 	host, offers, now := "", r.Offers(), r.Clock.Now()
@@ -75,11 +78,11 @@ func (r *KeptReconciler) Reconcile(ctx context.Context, k KeptKey) (requeueAt ti
 		disk := &disks[i]
 		if expired := !now.Before(disk.KeptUntil); expired || unwanted[Key{disk.Workspace, disk.Identity}] {
 			failed := keeper.DeleteKept(ctx, disk)
+			r.failures.Report(ctx, failed, "Provider failed to delete a kept disk", Key{disk.Workspace, disk.Identity}, "name", disk.Identity)
 			if failed == nil {
 				klog.FromContext(ctx).Info("Deleted a kept disk", "name", disk.Identity, "tenant", disk.Tenant, "expired", expired)
 				continue
 			}
-			klog.FromContext(ctx).V(2).Info("Provider error details", "err", failed)
 			err = errKeptFailed
 		}
 		kept[disk.Workspace] = append(kept[disk.Workspace], describeKept(disk, host))

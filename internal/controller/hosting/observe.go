@@ -5,16 +5,14 @@ import (
 	"errors"
 	"time"
 
-	"k8s.io/klog/v2"
-
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting/decision"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// errObserveFailed replaces the provider's error, which may contain secrets.
-var errObserveFailed = errors.New("failed to get guest status from the provider; run with -v=2 for details")
+// errObserveFailed replaces the provider's error, which is logged only once.
+var errObserveFailed = errors.New("failed to get guest status from the provider")
 
 func deploymentOf(k Key, d *v1alpha1.ManagedDeployment) *provider.Deployment {
 	return &provider.Deployment{
@@ -34,9 +32,8 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 	if err == nil {
 		o.Fingerprint, err = provider.Fingerprint(plan)
 	}
-	if o.Refused = err; err != nil {
-		klog.FromContext(ctx).V(2).Info("Provider rejected the spec", "err", err)
-	}
+	o.Refused = err
+	r.failures.Report(ctx, err, "Provider rejected the spec", k)
 	if decision.OnOtherHost(d, r.host) {
 		o.Seen = &provider.Observed{}
 		return o, nil
@@ -45,11 +42,11 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 	if err == nil && o.Seen.Ledger == nil && o.OwnDisk && !decision.ExpectsLedger(d) {
 		err = r.checkStorage(ctx, d.Spec.Provider, p)
 	}
+	r.failures.Report(ctx, err, "Provider failed to observe the guests", k)
 	switch {
 	case errors.Is(err, provider.ErrStorageUnavailable):
 		o.Seen, o.StorageUnavailable = &provider.Observed{}, true
 	case err != nil:
-		klog.FromContext(ctx).V(2).Info("Provider error details", "err", err)
 		return nil, errObserveFailed
 	}
 	return o, nil

@@ -11,6 +11,7 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/util/errorlog"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -52,6 +53,7 @@ func (h hostedKey) rebuildCommand() string {
 type orphanReconciler struct {
 	cached    func(Key) *v1alpha1.ManagedDeployment
 	providers map[string]provider.Provider
+	failures  errorlog.Log
 
 	mu    sync.Mutex
 	known sets.Set[hostedKey]
@@ -86,8 +88,8 @@ func (o *orphanReconciler) isOrphan(ctx context.Context, h hostedKey) (bool, err
 		return false, nil
 	}
 	seen, err := p.Observe(ctx, h.ref)
+	o.failures.Report(ctx, err, "Provider failed to observe the guests", h)
 	if err != nil {
-		klog.FromContext(ctx).V(2).Info("Provider error details", "err", err)
 		return false, errObserveFailed
 	}
 	return seen.Ledger != nil && !seen.Ledger.Deleted, nil

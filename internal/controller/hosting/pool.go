@@ -7,11 +7,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting/decision"
+	"socialweb.computer/infra-apiserver/internal/util/errorlog"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -22,8 +22,8 @@ const (
 	poolInterval        = 10 * time.Second
 )
 
-// errPoolFailed replaces a provider's error, whose text may contain secrets.
-var errPoolFailed = errors.New("the provider failed to delete a warm pool; run with -v=2 for details")
+// errPoolFailed replaces a provider's error, which is logged only once.
+var errPoolFailed = errors.New("the provider failed to delete a warm pool")
 
 // poolKey names a ComputeOffer.
 type poolKey struct{ Key }
@@ -43,6 +43,7 @@ type poolReconciler struct {
 	// updateStatus writes an offer's status if the resourceVersion is current.
 	updateStatus func(context.Context, poolKey, *v1alpha1.ComputeOffer) error
 
+	failures  errorlog.Log
 	providers map[string]provider.Provider
 	host      string
 	clock     clock.PassiveClock
@@ -101,8 +102,9 @@ func (r *poolReconciler) providerOf(o *v1alpha1.ComputeOffer) string {
 func (r *poolReconciler) deletePoolsExcept(ctx context.Context, k poolKey, keep string) error {
 	for name, p := range r.providers {
 		if pooler, ok := p.(provider.Pooler); ok && name != keep {
-			if _, err := pooler.SetPool(ctx, &provider.Pool{PoolRef: provider.PoolRef(k.Key)}); err != nil {
-				klog.FromContext(ctx).V(2).Info("Provider error details", "err", err)
+			_, err := pooler.SetPool(ctx, &provider.Pool{PoolRef: provider.PoolRef(k.Key)})
+			r.failures.Report(ctx, err, "Provider failed to delete a warm pool", [2]any{k, name}, "provider", name)
+			if err != nil {
 				return errPoolFailed
 			}
 		}
@@ -129,8 +131,7 @@ func (r *poolReconciler) setPool(ctx context.Context, k poolKey, p provider.Prov
 		return time.Time{}
 	case c.Reason == decision.ReasonPoolFilling:
 		return r.clock.Now().Add(fillingPoolInterval)
-	case err != nil:
-		klog.FromContext(ctx).V(2).Info("Provider error details", "err", err)
 	}
+	r.failures.Report(ctx, err, "Provider failed to update a warm pool", k)
 	return r.clock.Now().Add(poolInterval)
 }

@@ -84,8 +84,7 @@ func (p *poolController) run(ctx context.Context) {
 		}
 		refs, err := pooler.Pools(ctx) // Their offers may have been deleted while no controller was running.
 		if err != nil {
-			klog.FromContext(ctx).Info("Failed to list warm pools; run with -v=2 for details", "provider", name)
-			klog.FromContext(ctx).V(2).Info("Provider error details", "err", err)
+			klog.FromContext(ctx).Info("Failed to list warm pools", "provider", name, "err", err)
 		}
 		for _, r := range refs {
 			p.queue.Add(poolKey{Key(r)})

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting/decision"
+	"socialweb.computer/infra-apiserver/internal/util/errorlog"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -34,6 +35,7 @@ type Reconciler struct {
 	leases    *leaseManager
 	retries   *retryTracker
 	guestLog  guestLog
+	failures  errorlog.Log
 	applying  sync.Map // from Key to applyCall
 	// usageIntervals belongs to the only worker that measures disks.
 	usageIntervals map[Key]time.Duration
@@ -210,7 +212,7 @@ func (r *Reconciler) apply(ctx context.Context, k Key, d *v1alpha1.ManagedDeploy
 		return provider.ErrStaleToken
 	}
 	r.retries.record(k, d, err, r.clock.Now())
-	r.logProviderCall(ctx, next.Do, err)
+	r.logProviderCall(ctx, k, next.Do, err)
 	return nil
 }
 
@@ -234,20 +236,18 @@ func callProvider(ctx context.Context, p provider.Provider, d *provider.Deployme
 	return keeper.Undelete(ctx, d, token)
 }
 
-// logProviderCall logs the result of a call. Provider errors may contain secrets, so their text is logged only at -v=2.
-func (r *Reconciler) logProviderCall(ctx context.Context, do decision.Verb, err error) {
+// logProviderCall logs the result of a call.
+func (r *Reconciler) logProviderCall(ctx context.Context, k Key, do decision.Verb, err error) {
 	log := klog.FromContext(ctx)
 	if err == nil {
 		log.V(1).Info("Provider call succeeded", "do", do)
-		return
 	}
 	if isPending(err) {
 		log.V(1).Info("Provider call is pending", "do", do, "progress", err)
 		return
 	}
 	code, _ := provider.CodeOf(err)
-	log.Info("Provider call failed", "do", do, "code", code)
-	log.V(2).Info("Provider error details", "do", do, "err", err)
+	r.failures.Report(ctx, err, "Provider call failed", k, "do", do, "code", code)
 }
 
 // updateStatus writes the decided status if it has changed.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/controller/hosting/decision"
@@ -52,8 +51,8 @@ func (r *Reconciler) reconcileUsage(ctx context.Context, k Key) (time.Time, erro
 	}
 	measured, err := meter.DiskUsage(ctx, deploymentOf(k, d).Ref)
 	next := r.clock.Now().Add(usageInterval)
+	r.failures.Report(ctx, err, "Failed to measure the guests' disks", k)
 	if err != nil { // The status keeps the previous measurement.
-		klog.FromContext(ctx).V(2).Info("Failed to measure the guests' disks", "err", err)
 		return next, nil
 	}
 	updated, changed := *d, false

@@ -2,8 +2,7 @@ package kubernetes
 
 import (
 	"context"
-
-	"k8s.io/klog/v2"
+	"errors"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -27,9 +26,11 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 		return nil, err
 	}
 	for name, m := range s.machines {
+		var failed error
 		if message := failure(m); message != "" {
-			klog.FromContext(ctx).V(2).Info("KubeVirt status message", "machine", name, "message", message)
+			failed = errors.New(message)
 		}
+		p.failures.Report(ctx, failed, "KubeVirt reports a failure", name, "machine", name)
 	}
 	for i := range l.Plan.Guests {
 		o.Guests = append(o.Guests, *p.observeGuest(s, &l.Ledger, &l.Plan.Guests[i]))

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
+	"socialweb.computer/infra-apiserver/internal/util/errorlog"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -70,6 +71,7 @@ type Provider struct {
 	// machines is closed after the first successful request to KubeVirt's API.
 	machines     chan struct{}
 	haveMachines sync.Once
+	failures     errorlog.Log
 }
 
 var _ provider.Provider = (*Provider)(nil)

@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"k8s.io/klog/v2"
-
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -100,6 +98,9 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 		return &last.problem
 	}
 	err := p.check(ctx)
+	if !errors.Is(err, errClosed) {
+		p.failures.Report(ctx, err, "The check of the host failed", nil)
+	}
 	if err == nil || errors.Is(err, errClosed) || ctx.Err() != nil {
 		return nil //nolint:nilerr // an interrupted check says nothing about the host
 	}
@@ -107,9 +108,8 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 	if !ok {
 		// The error is logged, but is left out of the problem's message. That message is stored in
 		// the ComputeOffer, and an unexpected error can contain any data.
-		klog.FromContext(ctx).V(2).Info("The check of the host failed", "err", err)
 		code, _ := provider.CodeOf(err)
-		problem = &provider.Problem{Code: code, Message: "the check of the host failed: check that infra-guest can run, or use -v=2 to log the error"}
+		problem = &provider.Problem{Code: code, Message: "the check of the host failed: check that infra-guest can run, or find the error in the controller's log"}
 		if refused, ok := errors.AsType[*provider.RefusedError](err); ok && refused.Err != nil {
 			problem.Message = printable.Excerpt(refused.Err.Error(), maxCause)
 		}

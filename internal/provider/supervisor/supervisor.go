@@ -16,6 +16,7 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/util/errorlog"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -63,6 +64,7 @@ type Provider struct {
 	populated   atomic.Bool
 	kept        keptCache
 	failedCheck atomic.Pointer[failedCheck]
+	failures    errorlog.Log
 	// lowOnDisk is true while DiskWarning reports a problem.
 	lowOnDisk atomic.Bool
 

@@ -127,7 +127,7 @@ func PoolCondition(o *v1alpha1.ComputeOffer, desired int, seen provider.PoolStat
 		c.Reason, c.Message = pending.Code, pending.Progress
 	case err != nil:
 		c.Reason, _ = provider.CodeOf(err)
-		c.Message = "the provider failed to update the pool: run the hosting controller with -v=2 to log the error"
+		c.Message = "the provider failed to update the pool: find the error in the hosting controller's log"
 	case inactiveBecause(o) != "":
 		c.Reason, c.Message = ReasonPoolInactive, "the pool is empty because "+inactiveBecause(o)
 	case seen.BootProblem != "":

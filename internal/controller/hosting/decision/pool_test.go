@@ -83,8 +83,8 @@ func TestPoolCondition(t *testing.T) {
 		{3, provider.PoolStatus{BootProblem: "its console is empty"}, nil, ReasonPoolBootFailed, "its console is empty"},
 		{3, provider.PoolStatus{}, provider.ErrPoolUnsupported, ReasonPoolUnsupported, "remove spec.warmPool"},
 		{3, provider.PoolStatus{}, &provider.PendingError{Code: provider.CodeImageDownloading, Progress: "5%"}, provider.CodeImageDownloading, "5%"},
-		{3, provider.PoolStatus{}, provider.Refuse(provider.CodeImageUnknown, errors.New("canary")), provider.CodeImageUnknown, "-v=2"},
-		{3, provider.PoolStatus{}, errors.New("canary"), provider.CodeFailed, "-v=2"},
+		{3, provider.PoolStatus{}, provider.Refuse(provider.CodeImageUnknown, errors.New("canary")), provider.CodeImageUnknown, "controller's log"},
+		{3, provider.PoolStatus{}, errors.New("canary"), provider.CodeFailed, "controller's log"},
 	} {
 		got := PoolCondition(pooledOffer(), c.desired, c.seen, c.err)
 		require.Equal(t, c.reason, got.Reason)

@@ -157,7 +157,7 @@ func neverStarted(o *Observed) bool {
 
 // remedies maps each diagnostic code to "cause: remedy". The table in docs/reference/hosting.md is generated from it.
 var remedies = map[string]string{
-	provider.CodeFailed:                "a provider call failed and will be retried: run the hosting controller with -v=2 to log the error",
+	provider.CodeFailed:                "a provider call failed and will be retried: find the error in the hosting controller's log",
 	provider.CodeIdentityUsed:          "the guests of this identity were deleted, and an identity cannot be reused: create a ManagedDeployment with another identity",
 	provider.CodeIdentityTaken:         "the identity belongs to another ManagedDeployment: recreate this one with a different identity",
 	provider.CodeDiskLost:              "guests have lost their disks and are not recreated automatically: create a new ManagedDeployment",
@@ -167,7 +167,7 @@ var remedies = map[string]string{
 	provider.CodeLedgerMissing:         "the provider cannot find its ledger, so no guest is created or deleted: mount the guests' volume, or check the controller's directory or namespace; if the disks are permanently lost, delete the ManagedDeployments that had them and remove their finalizers",
 	provider.CodeProviderUnknown:       "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir, --container-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
 	provider.CodeHostLost:              "the host of the guests has not applied the latest change: check that its hosting controller is running",
-	provider.CodeImageUnknown:          "the provider has no such image: choose an available image, or run the hosting controller with -v=2 to log the failed lookup",
+	provider.CodeImageUnknown:          "the provider has no such image: choose an available image, or find the failed lookup in the hosting controller's log",
 	provider.CodeImageDownloading:      "the provider is preparing the image: wait until it has been copied to the cache",
 	provider.CodeHostDiskFull:          "the host's disk is full, so guests are paused or cannot start: free some space, and they continue automatically",
 	provider.CodeHostDiskReadOnly:      "the guests' volume on the host is read-only: check the kernel's log for disk errors, and mount the volume read-write",
@@ -175,10 +175,10 @@ var remedies = map[string]string{
 	provider.CodeHypervisorUnavailable: "QEMU is missing, too old or broken on the host: install QEMU 7 or later",
 	provider.CodeRegionUnknown:         "the provider has no such region: create a ManagedDeployment in another region",
 	provider.CodeSecretsUnsupported:    "the provider does not support secrets: remove secretReferences",
-	provider.CodeSecretUnknown:         "the provider has no such secret for this tenant: run the hosting controller with -v=2 to log the failed lookup",
+	provider.CodeSecretUnknown:         "the provider has no such secret for this tenant: find the failed lookup in the hosting controller's log",
 	provider.CodeTenantRefused:         "the provider does not allow this tenant: add the tenant to --local-guests-for or --kubernetes-guests-for on the hosting controller",
 	provider.CodeNoRoom:                "the provider does not have enough capacity: request fewer or smaller guests, or delete other guests",
 	provider.CodePortTaken:             "a declared port is already in use, and the provider's guests share the host's network: declare another port, or delete the guest that uses it",
 	provider.CodeStopsAtOnce:           "a guest keeps stopping soon after it starts, and is restarted with backoff: check its log, which is next to its directory on the host or in its pod",
-	provider.CodeSandboxUnavailable:    "the host cannot isolate guests: run the hosting controller with -v=2 to log what is missing",
+	provider.CodeSandboxUnavailable:    "the host cannot isolate guests: find what is missing in the hosting controller's log",
 }
