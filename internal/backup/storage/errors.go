@@ -40,3 +40,6 @@ func unwritable(err error) error {
 }
 
 func notFound(name string) error { return fmt.Errorf("%s: %w", name, ErrNotFound) }
+
+// ErrQuota is the ErrNoSpace of a [Quota].
+var ErrQuota = fmt.Errorf("%w: the backup would exceed the workspace's limit", ErrNoSpace)

@@ -12,8 +12,8 @@ import (
 // backup can exceed the quota by one step and one pack.
 const quotaSteps = 64
 
-// Quota returns a Backend that refuses a backup's packs with ErrNoSpace if b would exceed limit bytes. It
-// applies only to a context from WithQuota, so it never prevents a restore or pruning.
+// Quota returns a Backend that refuses a backup's packs with ErrQuota if b would exceed limit bytes. It
+// applies only to a context from WithQuota, so it never prevents pruning, or the restore of a contract's own backup.
 func Quota(b Backend, limit int64) Backend { return quota{b, limit} }
 
 type quota struct {
@@ -76,8 +76,8 @@ func (q quota) renew(ctx context.Context, a *allowance, size int64) error {
 		size = max(0, size-q.limit)
 	}
 	if size > q.limit {
-		return unavailable(fmt.Errorf("%w: the backup would exceed the workspace's limit of %s; back up less data, lower data.keepDays, "+
-			"or ask an administrator to remove old backups or raise --workspace-max-backup-bytes", ErrNoSpace, units.FormatSize(q.limit)))
+		return unavailable(fmt.Errorf("%w of %s; back up less data, lower data.keepDays, "+
+			"or ask an administrator to remove old backups or raise --workspace-max-backup-bytes", ErrQuota, units.FormatSize(q.limit)))
 	}
 	a.bytes = min(q.limit-size, q.limit/quotaSteps)
 	return nil

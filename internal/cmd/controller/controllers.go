@@ -106,7 +106,7 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&m.BackupS3Config, "backup-s3-config", m.BackupS3Config, "requester: directory that describes the default S3 bucket for backups, with the files "+
 		"url, accessKeyID and secretAccessKey, and optionally region and ca.crt. Contracts that have backups in --backup-dir continue to use that directory.")
 	fs.Func("workspace-max-backup-bytes", "requester: maximum `size` of the backups of each workspace except default in --backup-dir and the default bucket, "+
-		"such as 20Gi. The backups for a move or a release may use twice as much. By default, there is no limit.", func(text string) error {
+		"which is 20Gi by default. The backups for a move, a stop, a release or a clone may use twice as much. 0 means no limit.", func(text string) error {
 		size, err := units.ParseSize(text)
 		m.WorkspaceMaxBackupBytes = size.Value()
 		return err

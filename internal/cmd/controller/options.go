@@ -82,7 +82,7 @@ func NewOptions() *Options {
 		KCPExport:   export.DefaultExport,
 		Controllers: []string{Deployments},
 		Market: Market{
-			MaxPrice: "0", GuestsAddress: "127.0.0.1", SecretsNamespace: "default",
+			MaxPrice: "0", GuestsAddress: "127.0.0.1", SecretsNamespace: "default", WorkspaceMaxBackupBytes: 20 << 30,
 			QEMU: Machines{Options: machinehost.DefaultOptions()}, Containers: Machines{Options: machinehost.DefaultOptions()},
 			Pods: kubernetesguests.Config{Image: "docker.io/library/debian:13", Nameservers: []net.IP{net.IPv4(1, 1, 1, 1), net.IPv4(9, 9, 9, 9)}},
 		},

@@ -263,8 +263,10 @@ func (p *pass) requiredPaths() (required, dropped []string) {
 	return previous, nil
 }
 
-// urgent reports whether a move, a release or a host's notice depends on a backup.
-func (p *pass) urgent(kind repository.Kind) bool { return kind == repository.Final || requested(p.c) }
+// urgent reports whether a move, a stop, a release or a host's notice depends on a backup.
+func (p *pass) urgent(kind repository.Kind) bool {
+	return kind == repository.Final || requested(p.c) || p.task == taskBackupBeforeStop
+}
 
 // sizeLimit returns how large a backup may make the repository. A move or release cannot wait for a
 // prune, so its backup may add up to maxSize to a repository of any size. Its retries share that amount.

@@ -84,6 +84,8 @@ type memory struct {
 	full bool
 	// noSpace is true if the storage had no space for the last task other than maintenance.
 	noSpace bool
+	// overQuota is true if the workspace's limit has refused the last backup that did not fit. No backup expires early for that limit.
+	overQuota bool
 	// sizeBefore is the size of the repository before the first attempt of a move's or release's backup.
 	sizeBefore int64
 	// damage describes the damage that the last maintenance left in the repository.

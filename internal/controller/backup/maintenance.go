@@ -26,6 +26,9 @@ func (p *pass) scheduleMaintenance(err error) {
 	}
 	m := p.memory
 	m.noSpace = errors.Is(err, storage.ErrNoSpace)
+	if m.noSpace || errors.Is(err, repository.ErrFull) {
+		m.overQuota = errors.Is(err, storage.ErrQuota)
+	}
 	m.full = m.full || m.noSpace
 	newDamage := err == nil && (m.damage == "" && p.repo.NeedsCheck() || m.unmarked && p.task == taskScheduledBackup)
 	outageEnded := err == nil && m.failures > 0 && maintenanceFailure(p.c) != nil
@@ -172,7 +175,7 @@ func isFinding(err error) bool {
 }
 
 func (p *pass) policy() repository.Policy {
-	policy := repository.Policy{KeepDays: p.c.Spec.Data.Days(), Full: p.memory.full}
+	policy := repository.Policy{KeepDays: p.c.Spec.Data.Days(), Full: p.memory.full && !p.memory.overQuota}
 	source, _ := v1alpha1.ParseFrom(p.newFrom()) // The server has validated the value.
 	if pending, err := p.snapshots.Find(source.ID); err == nil {
 		policy.Keep = append(policy.Keep, pending.ID)

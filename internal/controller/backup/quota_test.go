@@ -48,14 +48,14 @@ func TestQuotaStopsOnlyNewBackups(t *testing.T) {
 	clone := w.rent("clone", from(repositoryName+"@"+w.data("a").FinalBackup), func(c *v1alpha1.ComputeContract) { c.Spec.Backup.Repository = "other/db" })
 	w.settle()
 	w.want("b", restored, v1alpha1.ReasonRestored)
-	w.want("clone", restored, v1alpha1.ReasonRestored)
+	w.want("clone", restored, v1alpha1.ReasonStorageUnavailable, "workspace's limit")
 	require.Equal(t, a.Files, b.Files)
-	require.Equal(t, a.Files, clone.Files)
+	require.Empty(t, clone.Files, "clones must not fill the storage")
 
 	w.configure("b")
 	b.Files[dataPath] = "more rows"
 	count := len(w.data("b").Backups)
 	w.wait(48 * time.Hour)
-	require.Less(t, len(w.data("b").Backups), count, "expired backups must be pruned")
+	require.Len(t, w.data("b").Backups, count, "no backup expires early to make room")
 	require.Equal(t, "2:"+a.Files[dataPath], w.newest())
 }

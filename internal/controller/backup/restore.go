@@ -12,6 +12,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
+	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -199,7 +200,7 @@ func (p *pass) copy(ctx context.Context, chosen choice) error {
 		return err
 	}
 	report, total := p.progress(ctx, v1alpha1.OperationCopy), chosen.snapshot.Size
-	_, err := p.repo.Copy(ctx, chosen.source, *chosen.snapshot, p.c.Spec.Data.SizeLimit(), func(bytes int64) { report(min(bytes, total), total) })
+	_, err := p.repo.Copy(storage.WithQuota(ctx, true), chosen.source, *chosen.snapshot, p.c.Spec.Data.SizeLimit(), func(bytes int64) { report(min(bytes, total), total) })
 	return err
 }
 

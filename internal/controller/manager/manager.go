@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -178,9 +177,6 @@ func New(ctx context.Context, c Config) (*Manager, error) {
 			Contracts: contracts, Workspaces: c.Workspaces, Informers: informers, Guests: &m.guests, Secrets: c.Secrets, Bidders: m.Requester.Bidders,
 			SecretDelivered: backups.Outdated,
 		}))
-	}
-	if b := c.Backups; c.KCP != nil && cmp.Or(b.Dir, b.S3Config) != "" && b.WorkspaceMaxBytes == 0 {
-		klog.FromContext(ctx).Info("One workspace can fill the backup storage for all; set --workspace-max-backup-bytes (Helm: backups.workspaceMaxBytes)")
 	}
 	c.Providers.logWarnings(ctx)
 	if c.Bidder {

@@ -69,8 +69,8 @@ backups:
   # Secret that describes the default S3 bucket, with the keys url, accessKeyID and secretAccessKey, and
   # optionally region and ca.crt. Contracts that have backups on the volume continue to use the volume.
   s3SecretName: ""
-  # Maximum size of each kcp workspace's backups on the volume and in the default bucket, such as 20Gi.
-  # If empty, one workspace can fill the storage for all.
+  # Maximum size of each kcp workspace's backups on the volume and in the default bucket, such as 50Gi.
+  # If empty, the limit is 20Gi.
   workspaceMaxBytes: ""
 notify:
   # Secret whose key url contains the URL that is notified of problems.
