@@ -23,7 +23,7 @@ const route = `{"host": "db.example.com", "contract": "front", "port": 8080`
 func (w *world) createPrivateNotes(name string) guest {
 	w.t.Helper()
 	spec := `"spec": {"private": true, "routes": [` + route + `, "links": [{"name": "friend", "sha256": "` + strings.Repeat("a", 64) + `"}]}],`
-	w.RunIn(w.t, strings.Replace(w.manifest(name, startNotes, "/srv/notes", prepare, ""), `"spec": {`, spec, 1), "apply", "-f", "-")
+	w.RunIn(w.t, strings.Replace(w.manifest(name, startNotes, "/srv/notes", prepare, ""), `"spec": {"private": false,`, spec, 1), "apply", "-f", "-")
 	return w.awaitGuest(name, guest{})
 }
 

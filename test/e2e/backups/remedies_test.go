@@ -71,7 +71,7 @@ func (o *owner) startInWrongStorage() guest {
 // endByPowerOff ends a guest that has written a file, and whose contract is still requested.
 func (o *owner) endByPowerOff(t *testing.T, keepSeconds int) {
 	o.RunIn(t, fmt.Sprintf(`{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": "web"},
-		"spec": {"contracts": [{"name": "front", "state": "Requested", "keepSeconds": %d}]}}`, keepSeconds), "apply", "-f", "-")
+		"spec": {"contracts": [{"name": "front", "state": "Requested", "onPowerOff": "Release", "keepSeconds": %d}]}}`, keepSeconds), "apply", "-f", "-")
 	o.Await("infra/web", ".status.phase", "Deployed")
 	o.Shell("kubectl infra ssh web -- 'touch /root/file; poweroff' || true")
 }

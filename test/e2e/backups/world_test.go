@@ -91,7 +91,7 @@ func (h *host) destroy() {
 // startNotes is user data that records each start in the data directory.
 const startNotes = "#!/bin/sh\nmkdir -p /srv/notes\necho started >>/srv/notes/log\n"
 
-// manifest returns an Infra that backs up one directory. The optional JSON fields extend the
+// manifest returns a public Infra that backs up one directory. The optional JSON fields extend the
 // contract's data and its entry in spec.backups.
 func (w *world) manifest(name, userData, path, dataFields, backupFields string) string {
 	return fmt.Sprintf(`{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": %q}, "spec": {"private": false,
