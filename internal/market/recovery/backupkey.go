@@ -18,15 +18,23 @@ const SubresourceBackupKey = "backupkey"
 type BackupKeyResponse struct {
 	// Passwords has one entry for each recovery key. The first entry belongs to the key of new repositories.
 	Passwords []string `json:"passwords"`
+	// NeverExported is KeyResponse.NeverExported, for a controller, which may not export the key. Only the default workspace gets it.
+	NeverExported bool `json:"neverExported,omitempty"`
+}
+
+// BackupKey returns the default passwords of the workspace's backups, and whether their key was never exported.
+func (c Client) BackupKey(ctx context.Context) (response BackupKeyResponse, err error) {
+	// Disable logging, because client-go would log the response body at high verbosity.
+	ctx = klog.NewContext(ctx, klog.Logger{})
+	err = call(ctx, c.API.Post().Resource("computecontracts").Name(AllContracts).SubResource(SubresourceBackupKey), nil, &response)
+	return response, err
 }
 
 // BackupPasswords returns the default passwords of the workspace's backups. New repositories use the
 // first password. The other passwords open the repositories that were created with other keys.
 func (c Client) BackupPasswords(ctx context.Context) ([]string, error) {
-	var response BackupKeyResponse
-	// Disable logging, because client-go would log the response body at high verbosity.
-	ctx = klog.NewContext(ctx, klog.Logger{})
-	if err := call(ctx, c.API.Post().Resource("computecontracts").Name(AllContracts).SubResource(SubresourceBackupKey), nil, &response); err != nil {
+	response, err := c.BackupKey(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if len(response.Passwords) == 0 {

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
@@ -24,10 +25,13 @@ func (s *Server) backupKeys(ctx context.Context, name string, _ none) (any, erro
 		return nil, apierrors.NewBadRequest(fmt.Sprintf("name %q: the default backup password applies to all ComputeContracts, use %q", name, recovery.AllContracts))
 	}
 	keys, err := s.Secrets.Ring(ctx, computecontract.AuthoritySecret)
+	response := recovery.BackupKeyResponse{Passwords: make([]string, len(keys))}
+	if err == nil && workspaceOf(ctx) == workspaces.Default {
+		response.NeverExported, err = s.Secrets.NeverExported(ctx, computecontract.AuthoritySecret)
+	}
 	if err != nil {
 		return nil, apierrors.NewServiceUnavailable("failed to read the recovery keys: " + err.Error())
 	}
-	response := recovery.BackupKeyResponse{Passwords: make([]string, len(keys))}
 	for i, key := range keys {
 		if response.Passwords[i], err = recovery.BackupPassword(key, workspaceOf(ctx)); err != nil {
 			return nil, err
