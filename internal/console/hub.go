@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/undelete"
 	"socialweb.computer/infra-apiserver/internal/model/view"
+	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -72,6 +73,8 @@ type hub struct {
 	// handles has an entry for each account that the page has shown. The entry is empty until a lookup succeeds.
 	handles map[string]string
 	kept    []undelete.KeptDisk
+	// key is the last known state of the recovery key.
+	key problem.KeyState
 	// deleted contains the last deleted deployments, because a kept disk does not name a private deployment.
 	deleted []*client.Deployment
 	// dirty contains the deployment names whose rows are outdated. epoch counts the changes that
@@ -122,6 +125,7 @@ func (h *hub) run(ctx context.Context) {
 	defer tasks.Wait()
 	tasks.Go(func() { h.findHandles(ctx) })
 	tasks.Go(func() { h.findKeptDisks(ctx) })
+	tasks.Go(func() { h.findKeyState(ctx) })
 	for ctx.Err() == nil {
 		h.follow(ctx)
 	}

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
 	"socialweb.computer/infra-apiserver/internal/client/undelete"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/problem"
 )
 
 const (
@@ -88,5 +90,18 @@ func (h *hub) findKeptDisks(ctx context.Context) {
 		defer h.mu.Unlock()
 		h.kept = slices.DeleteFunc(slices.Clone(disks), func(d undelete.KeptDisk) bool { return d.State != recovery.DiskKept })
 		return len(h.kept) == len(disks)
+	})
+}
+
+// findKeyState asks whether the recovery key has been exported, which no object shows.
+func (h *hub) findKeyState(ctx context.Context) {
+	repeat(ctx, nil, func() bool {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		state := diagnosis.ReadKeyState(ctx, h.Contracts)
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.key, h.problemsDirty = cmp.Or(state, h.key), true
+		return h.key != problem.KeyNotExported
 	})
 }

@@ -37,6 +37,7 @@ func (h *hub) workspace() *problem.Workspace {
 	w := problem.NewWorkspace()
 	w.Deployments, w.Contracts = slices.Collect(maps.Values(h.deployments)), h.contracts
 	w.Repos, w.Offers, w.Hosted = values(h.repos), values(h.offers), values(h.hosted)
+	w.Key = h.key
 	for k, source := range h.sources {
 		w.AddError(k, source.err)
 	}

@@ -13,16 +13,8 @@ import (
 // Note is the severity of what is worth knowing, but is no problem.
 const Note Severity = "note"
 
-// accounts is the subject of a note about the whole installation.
+// accounts is the subject of a note or a problem that concerns the whole installation.
 var accounts = Subject{Object: view.AtprotoRepos.Resource, Kind: view.AtprotoRepos.Name}
-
-// KeyNotExported is the note for backups whose recovery key only the installation has.
-func KeyNotExported() Problem {
-	return Problem{
-		Subject: accounts, Reason: "RecoveryKeyNotExported", Severity: Note, Message: "only this installation has its recovery key, without which nobody can read the backups",
-		Remedy: "Save the key in a password manager", Command: []string{"recovery-key", "export"},
-	}
-}
 
 var noteRules = []rule{
 	{condition: fault.ConditionProjectUpdated, status: isUnknown, lasts: fault.WatchPatience, severity: Note,

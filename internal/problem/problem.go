@@ -98,6 +98,7 @@ func List(w *Workspace, now time.Time) []Problem {
 	}
 	problems = append(problems, w.ofGuests(now)...)
 	problems = append(problems, w.ofHost()...)
+	problems = append(problems, w.ofRecoveryKey()...)
 	for i := range problems {
 		problems[i].Reason = printable.Excerpt(problems[i].Reason, maxReason)
 		problems[i].Message = printable.Excerpt(problems[i].Message, maxMessage)

@@ -24,6 +24,8 @@ func (w *Workspace) Recovered(p *Problem) bool {
 		}
 	}
 	switch {
+	case p.Reason == ReasonKeyNotExported && p.Kind == accounts.Kind:
+		return w.Key == KeyExported || w.Unread[view.ComputeContracts] == nil && !w.UsesRecoveryKey()
 	case p.Dismissible():
 		return true
 	case p.Kind == view.AtprotoRepos.Name:

@@ -25,6 +25,8 @@ type Workspace struct {
 	Repos     []v1alpha1.AtprotoRepo
 	Offers    []hosting.ComputeOffer
 	Hosted    []hosting.ManagedDeployment
+	// Key is the state of the recovery key. It matters only if UsesRecoveryKey returns true.
+	Key KeyState
 	// Unread contains the error for each kind that could not be read.
 	Unread map[*view.Kind]error
 }

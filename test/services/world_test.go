@@ -90,6 +90,7 @@ func (w *world) connectAPI(t testing.TB) {
 // start applies a recipe, changes its setting by hand, and starts the client.
 func start(t testing.TB, r recipe, provider string) *world {
 	w := newWorld(t, r, provider)
+	w.Run(t, "infra", "recovery-key", "export") // A key that nobody has saved is a problem.
 	w.Run(t, "apply", "--warnings-as-errors", "-f", filepath.Join(w.Root, "examples", r.name+".yaml"))
 	require.Contains(t, w.infra(t, "logs", "--follow"), "is already the newest version")
 	w.awaitGuest(t)

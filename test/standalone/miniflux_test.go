@@ -78,6 +78,7 @@ func TestMiniflux(t *testing.T) {
 	for _, title := range acknowledged {
 		require.Contains(t, stored, title)
 	}
+	alice.run("kubectl infra recovery-key export >recovery.key")
 	alice.await("kubectl infra status", "Nothing needs attention")
 }
 

@@ -49,7 +49,16 @@ func ReadWorkspace(ctx context.Context, c, contracts *client.Client) *problem.Wo
 		}
 		w.AddError(k, err)
 	}
+	if w.UsesRecoveryKey() {
+		w.Key = ReadKeyState(ctx, contracts)
+	}
 	return w
+}
+
+// ReadKeyState asks whether the recovery key has been exported. The state is unknown to a user who may not export the key.
+func ReadKeyState(ctx context.Context, contracts *client.Client) problem.KeyState {
+	response, err := contracts.FailFast().Recovery().Keys(ctx, recovery.KeyRequest{Check: true})
+	return problem.KeyStateOf(response.NeverExported, err)
 }
 
 // FindSubject returns the subject that a user's reference names. Its field Object is empty.

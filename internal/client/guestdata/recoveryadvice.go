@@ -8,8 +8,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
-	"socialweb.computer/infra-apiserver/internal/model/compute"
-	"socialweb.computer/infra-apiserver/internal/problem"
 	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -30,17 +28,6 @@ func KeyNeverExported(ctx context.Context, c *client.Client) (bool, error) {
 		return false, err
 	}
 	return response.NeverExported, nil
-}
-
-// BackupsLackSavedKey reports whether a guest's backups use the default password, and the recovery key has never been exported.
-func BackupsLackSavedKey(ctx context.Context, c *client.Client, w *problem.Workspace) bool {
-	for _, cc := range w.Contracts {
-		if compute.DeclaresData(cc) && cc.Spec.Backup.SecretRef == nil {
-			never, _ := KeyNeverExported(ctx, c.FailFast()) // The list of problems shows an outage.
-			return never
-		}
-	}
-	return false
 }
 
 // RecoveryWarnings says why a guest's backups would not survive the loss of a machine.

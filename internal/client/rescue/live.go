@@ -131,6 +131,8 @@ func (l *Live) HasProblems(ctx context.Context, now func() time.Time) bool {
 	var problems []problem.Problem
 	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, problemsTimeout, true, func(context.Context) (bool, error) {
 		problems = problem.List(diagnosis.ReadWorkspace(ctx, l.Client, l.Client), now())
+		// The plan has its own advice about the key.
+		problems = slices.DeleteFunc(problems, func(p problem.Problem) bool { return p.Reason == problem.ReasonKeyNotExported })
 		return len(problems) == 0 || slices.ContainsFunc(problems, isLasting), nil
 	})
 	return len(problems) > 0

@@ -61,7 +61,7 @@ func (o *Options) addGuests(ctx context.Context, p *pds, c *installation.Compone
 	return nil
 }
 
-// WaiveRecoveryKey prevents the warning about a recovery key that was never exported, for an installation whose data is disposable.
+// WaiveRecoveryKey prevents the problem of a recovery key that was never exported, for an installation whose data is disposable.
 func WaiveRecoveryKey(ctx context.Context, server *rest.Config) {
 	if c, err := client.New(server); err == nil {
 		_, _ = c.Recovery().Keys(ctx, recovery.KeyRequest{})

@@ -10,7 +10,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/diagnosis"
-	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
@@ -120,13 +119,6 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 	}
 	problems := o.selected(w, subjects)
 	o.notes = slices.DeleteFunc(problem.Notes(w, o.Clock.Now()), func(p problem.Problem) bool { return len(subjects) > 0 && !slices.ContainsFunc(subjects, p.Concerns) })
-	if contracts, err := f.contracts(c); err == nil && guestdata.BackupsLackSavedKey(ctx, contracts, w) {
-		if o.output == "" {
-			fmt.Fprintln(o.Err, "Warning: "+guestdata.ExportKeyAdvice)
-		} else {
-			o.notes = append(o.notes, problem.KeyNotExported())
-		}
-	}
 	if len(problems) == 0 && o.output == "" {
 		for _, line := range w.InTransition(subjects) {
 			fmt.Fprintln(o.Err, line)
@@ -155,7 +147,8 @@ func (o *statusOptions) selected(w *problem.Workspace, subjects []problem.Subjec
 	problems := []problem.Problem{}
 	for _, p := range problem.List(w, o.Clock.Now()) {
 		pauses := p.Reason == problem.ReasonHostDiskFull && slices.ContainsFunc(subjects, w.PausedHere)
-		if len(subjects) == 0 || p.Reason == problem.ReasonUnreadable || pauses || slices.ContainsFunc(subjects, p.Concerns) {
+		lacksKey := p.Reason == problem.ReasonKeyNotExported && w.UsesRecoveryKey(subjects...)
+		if len(subjects) == 0 || p.Reason == problem.ReasonUnreadable || pauses || lacksKey || slices.ContainsFunc(subjects, p.Concerns) {
 			problems = append(problems, p)
 		}
 	}

@@ -80,7 +80,7 @@ func (s *status) reportBackups(ctx context.Context, r *report) {
 	if s.config.backsUpToOwnDisk() && (s.config.Offer != nil || s.config.Database == "") && s.config.hasGuestBackups() {
 		r.line("", "Warning: that directory would be lost with this machine's disk. Store the backups elsewhere: %s", s.command("setup --backups URL"))
 	}
-	if s.service().keyNeverExported {
+	if s.service().unusedKeyNotExported {
 		r.line("Key", "Warning: %s", strings.Replace(guestdata.ExportKeyAdvice, "kubectl infra", "kubectl-infra", 1))
 	}
 }

@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,8 +11,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/tools/clientcmd"
 
+	"socialweb.computer/infra-apiserver/internal/controller/notifier"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/testutil/testreceiver"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
@@ -47,11 +51,27 @@ func TestRecover(t *testing.T) {
 	old, storage := newMachine(t), filepath.Join(t.TempDir(), "backups")
 	old.setUpWithLocalGuests("--request-from", old.did())
 	old.start()
+	admin, err := clientcmd.BuildConfigFromFlags("", filepath.Join(old.data, adminKubeconfig))
+	require.NoError(t, err)
+	inbox := testreceiver.Start(t)
+	clock, stopNotifier := testreceiver.RunNotifier(t, admin, notifier.Receivers{URLFile: inbox.URLFile})
+	require.NotContains(t, old.plugin("status"), "recovery-key export", "no backup depends on the key yet")
 	require.Regexp(t, "(?s)same disk as the guest.*recovery-key export", old.createBlog("token"))
-	require.Regexp(t, "(?s)Warning: .*setup --backups.*Warning: .*recovery-key export", old.run("status"))
-	require.Contains(t, old.plugin("status"), "recovery-key export")
+	require.Regexp(t, "(?s)Warning: .*setup --backups.*Problem: .*RecoveryKeyNotExported.*recovery-key export", old.needsAttention())
+	old.pluginFails("recovery-key export", "status")
+	old.pluginFails("recovery-key export", "status", "blog")
+	testwait.Until(t, "the message about the key", func() error {
+		clock.Pass(t, time.Minute)
+		if text := strings.Join(inbox.Take(), ""); !strings.Contains(text, "RecoveryKeyNotExported") {
+			return fmt.Errorf("the messages are %q", text)
+		}
+		return nil
+	})
 	key := old.saveKey()
 	require.NotContains(t, old.plugin("status"), "recovery-key export")
+	clock.Pass(t, 15*time.Minute)
+	require.Regexp(t, "Ended: .*RecoveryKeyNotExported", strings.Join(inbox.Take(), ""))
+	stopNotifier()
 	old.fails("the service is running", "setup", "--backups", storage)
 	old.stop()
 	require.Contains(t, old.run("setup", "--backups", storage), "default/blog/guest")

@@ -42,8 +42,8 @@ type serviceState struct {
 	err             error
 	repo            *v1alpha1.AtprotoRepo
 	problems, notes []problem.Problem
-	// keyNeverExported is true if only the store has the recovery key.
-	keyNeverExported bool
+	// unusedKeyNotExported is true if only the store has the recovery key, and no backup depends on the key yet.
+	unusedKeyNotExported bool
 	// offer is nil if the service has no offer.
 	offer  *hosting.ComputeOffer
 	guests []hosting.ManagedDeployment
@@ -82,10 +82,12 @@ func (s *serviceState) read(ctx context.Context, server *rest.Config) error {
 	if s.repo, err = c.API.AtprotoRepos().Get(ctx, installation.RepoName, metav1.GetOptions{}); err != nil {
 		return err
 	}
-	if s.keyNeverExported, err = guestdata.KeyNeverExported(ctx, c); err != nil {
+	neverExported, err := guestdata.KeyNeverExported(ctx, c)
+	if err != nil {
 		return err
 	}
 	w := diagnosis.ReadWorkspace(ctx, c, c)
+	s.unusedKeyNotExported = neverExported && !w.UsesRecoveryKey()
 	s.problems, s.notes = problem.List(w, time.Now()), problem.Notes(w, time.Now())
 	if i := slices.IndexFunc(w.Offers, func(o hosting.ComputeOffer) bool { return o.Name == name }); i >= 0 {
 		s.offer = &w.Offers[i]

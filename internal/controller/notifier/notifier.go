@@ -1,10 +1,11 @@
 // Package notifier reports the problems of the default workspace: it keeps a gauge, sends messages
-// to one URL, and pings another. It only reads the caches of the controllers, so it cannot delay them.
+// to one URL, and pings another. It reads all objects from the caches of the controllers, so it cannot delay them.
 //
 // The notifier stores whether a delivery fails, and which problems it has reported.
 package notifier
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/problem"
 	"socialweb.computer/infra-apiserver/internal/util/awake"
@@ -29,6 +31,8 @@ const (
 	checkInterval = 5 * time.Second
 	// pingInterval leaves time for slow requests, because a receiver may allow only one second beyond five minutes.
 	pingInterval = 4 * time.Minute
+	// keyInterval is how often the notifier asks whether the recovery key has been exported.
+	keyInterval = time.Minute
 	// requestTimeout limits a request to a receiver or to the API server.
 	requestTimeout = 10 * time.Second
 )
@@ -58,6 +62,9 @@ type Notifier struct {
 	stored []v1alpha1.NotifiedProblem
 	// resumed is true once the state of an earlier process has been read.
 	resumed bool
+	// key is the last known state of the recovery key. keyAskedAt is the time of the last request for it.
+	key        problem.KeyState
+	keyAskedAt time.Time
 }
 
 // New returns a Notifier. It does not read the files with the URLs, whose absence must not stop the controllers.
@@ -130,6 +137,7 @@ func (n *Notifier) workspace() *problem.Workspace {
 
 func (n *Notifier) check(ctx context.Context, w *problem.Workspace) {
 	now, to := n.config.Clock.Now(), n.config.Receivers
+	w.Key = n.keyState(ctx, w, now)
 	problems := problem.List(w, now)
 	setGauge(problems)
 	if to.URLFile != "" {
@@ -142,6 +150,17 @@ func (n *Notifier) check(ctx context.Context, w *problem.Workspace) {
 	}
 	n.notify.publish(ctx, n.api, w.Repos, now)
 	n.ping.publish(ctx, n.api, w.Repos, now)
+}
+
+// keyState returns the last known state of the recovery key, which no object shows.
+func (n *Notifier) keyState(ctx context.Context, w *problem.Workspace, now time.Time) problem.KeyState {
+	if w.UsesRecoveryKey() && now.Sub(n.keyAskedAt) >= keyInterval {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		response, err := recovery.Client{API: n.api.RESTClient()}.BackupKey(ctx)
+		n.key, n.keyAskedAt = cmp.Or(problem.KeyStateOf(response.NeverExported, err), n.key), now
+	}
+	return n.key
 }
 
 // sendDue sends at most one message. After a failure, it sends one even without news, because only

@@ -43,6 +43,7 @@ func (i *installation) startStandalone(bidders []string) {
 	config := fmt.Sprintf(`{%s account: %q, dataDir: %q, port: %s, plcURL: %q, allowPrivateAddresses: true, disablePublicJetstream: true, request: {bidders: [%s]}}`,
 		i.settings, i.Account.DID, i.DataDir(), port, i.PDS.PLCURL, strings.Join(quoted, ", "))
 	i.AwaitReady(i.Spawn("infra-apiserver", "standalone", "--config="+i.WriteFile("standalone.yaml", config)))
+	i.Run(i.t, "infra", "recovery-key", "export") // A key that nobody has saved is a problem.
 }
 
 var reasonOf = testinstallation.ReasonOf

@@ -42,7 +42,6 @@ func TestOwnerLearnsOfABlockedMoveBeforeAnEviction(t *testing.T) {
 
 	remedy := o.learns("the move is blocked", "web: Notice", 59*time.Minute)
 	first.Run(t, "infra", "status") // The host has asked for the drain.
-	require.Contains(t, o.Do(t, "", "infra", "status").Err, "recovery-key export")
 	o.Shell(strings.Replace(remedy, "HOST", o.startHost(1).Account.DID, 1))
 	o.awaitGuest("web", g)
 	require.Equal(t, []string{"started", "one", "started"}, o.notes("web"))
