@@ -190,12 +190,13 @@ func (c *cli) newRestore() *cobra.Command {
 			if onlySecrets {
 				return c.useNewerSecrets(cmd.Context(), b, cmd.OutOrStdout())
 			}
-			return c.restore(cmd.Context(), b, args[0], dataDir, cmd.InOrStdin(), cmd.OutOrStdout())
+			return c.restore(cmd.Context(), b, args[0], dataDir, cmd.OutOrStdout())
 		},
 	}
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "Directory for the store and the guests' disks, if the configuration is also restored. "+
 		"Defaults to the directory that the backup's configuration names.")
-	cmd.Flags().BoolVar(&onlySecrets, "newer-secrets", false, "After a restore, only replace the Secrets of which the guests' backups have a newer version.")
+	cmd.Flags().BoolVar(&onlySecrets, "newer-secrets", false, "Only replace the Secrets of which the guests' backups have a newer version. "+
+		"Use this if the restore could not read those backups.")
 	cmd.MarkFlagsMutuallyExclusive("data-dir", "newer-secrets")
 	return cmd
 }
@@ -250,7 +251,7 @@ func (c *cli) configToRestore(ctx context.Context, b *backup, dataDir string) (c
 	return saved, errors.Join(c.checkDirectories(saved), saved.checkDataOwner(ctx))
 }
 
-func (c *cli) restore(ctx context.Context, b *backup, file, dataDir string, in io.Reader, out io.Writer) error {
+func (c *cli) restore(ctx context.Context, b *backup, file, dataDir string, out io.Writer) error {
 	config, err := c.configToRestore(ctx, b, dataDir)
 	if err != nil {
 		return err
@@ -297,7 +298,9 @@ func (c *cli) restore(ctx context.Context, b *backup, file, dataDir string, in i
 		}
 	}
 	if config.Request != nil {
-		c.offerNewerSecrets(ctx, config, b, file, in, out)
+		if err := c.updateSecrets(ctx, config, b, file, out); err != nil {
+			return err
+		}
 	}
 	fmt.Fprintln(out, "If the backup is from another machine, disable the service there, because both services would manage the same guests.")
 	fmt.Fprintf(out, "Start the service:\n%s%sThen look for guests that are newer than the backup:\n  kubectl-infra orphans\n",

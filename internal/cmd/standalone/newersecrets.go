@@ -20,36 +20,28 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
-	"socialweb.computer/infra-apiserver/internal/util/prompt"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
 )
 
-// offerNewerSecrets runs after a restore. The service would give each guest the restored Secret, although the guest's
-// data may belong to a newer one.
-func (c *cli) offerNewerSecrets(ctx context.Context, config *Config, b *backup, file string, in io.Reader, out io.Writer) {
+// updateSecrets runs after a restore. The service would otherwise give each guest the restored Secret, although the guest's
+// data belongs to a newer one. A storage that cannot be read does not fail the restore.
+func (c *cli) updateSecrets(ctx context.Context, config *Config, b *backup, file string, out io.Writer) error {
 	command := c.command("restore " + shellWord(file) + " --newer-secrets")
 	if config.BackupS3Config == "" && !config.hasGuestBackups() {
 		fmt.Fprintf(out, "If your contracts declare data, copy their backups to %s before you start the service. They may have newer Secrets, so then run:\n  %s\n",
 			config.backupDir(), command)
-		return
+		return nil
 	}
 	newer, err := config.newerSecrets(ctx, b)
 	if err != nil {
-		fmt.Fprintf(out, "Warning: the guests' backups may have newer Secrets, but cannot all be read: %v\n", err)
+		fmt.Fprintf(out, "Warning: the guests' backups may have newer Secrets, but cannot all be read: %v\n"+
+			"Remove the cause, and run this command before you start the service:\n  %s\n", err, command)
 	}
-	for _, name := range slices.Sorted(maps.Keys(newer)) {
-		fmt.Fprintf(out, "Warning: the Secret %s is older than the one in the backup of its guest, whose data may not work with it.\n", name)
+	if err := config.replaceSecrets(ctx, newer, out); err != nil {
+		return fmt.Errorf("the store is restored, but a Secret is older than the data of its guest: %w; before you start the service, run: %s", err, command)
 	}
-	if len(newer) > 0 && prompt.IsTerminal(in) {
-		fmt.Fprint(out, "Use the newer Secrets? (y/N): ")
-		if yes, _ := prompt.Yes(ctx, in); yes && config.replaceSecrets(ctx, newer, out) == nil {
-			return
-		}
-	}
-	if len(newer) > 0 || err != nil {
-		fmt.Fprintf(out, "To use the newer Secrets, run this command before you start the service:\n  %s\n", command)
-	}
+	return nil
 }
 
 // useNewerSecrets implements restore --newer-secrets.
@@ -70,7 +62,7 @@ func (c *Config) replaceSecrets(ctx context.Context, newer map[string]map[string
 		if err := (&secretfiles.Store{Dir: c.path("secrets")}).Replace(ctx, name, newer[name]); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "Replaced the Secret %s. The backup file still has its earlier version.\n", name)
+		fmt.Fprintf(out, "Replaced the Secret %s with the newer one in the backup of its guest. The backup file still has its earlier version.\n", name)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func TestRootLeavesAUsersInstallationAlone(t *testing.T) {
 			cmd.SetErr(io.Discard)
 			require.ErrorContains(t, cmd.ExecuteContext(t.Context()), owned+" belongs to the user", args)
 		}
-		err := (&cli{root: true, config: m.config}).restore(t.Context(), &backup{Config: []byte(m.read(m.config))}, "-", "", nil, io.Discard)
+		err := (&cli{root: true, config: m.config}).restore(t.Context(), &backup{Config: []byte(m.read(m.config))}, "-", "", io.Discard)
 		require.ErrorContains(t, err, "run the command as that user")
 		require.Equal(t, before, modificationTimes(t, m.home))
 	}

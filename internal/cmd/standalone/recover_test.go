@@ -176,7 +176,7 @@ func TestRebuildEndsTheReceiptsOfLostGuests(t *testing.T) {
 	})
 }
 
-func TestRestoreOffersNewerSecrets(t *testing.T) {
+func TestRestoreUsesNewerSecrets(t *testing.T) {
 	t.Parallel()
 	m, file := newMachine(t), filepath.Join(t.TempDir(), "backup")
 	m.setUpWithLocalGuests("--request-from", m.did())
@@ -194,12 +194,19 @@ func TestRestoreOffersNewerSecrets(t *testing.T) {
 		return nil
 	})
 	m.stop()
-	require.NotContains(t, m.run("restore", file), "is older than")
+	require.NotContains(t, m.run("restore", file), "Replaced the Secret")
 
-	require.NoError(t, os.RemoveAll(filepath.Join(m.data, "secrets")))
-	require.Regexp(t, "(?s)the Secret blog is older than.*--newer-secrets", m.run("restore", file))
-	token := filepath.Join(m.data, "secrets", "blog", "token")
+	secrets, backups := filepath.Join(m.data, "secrets"), filepath.Join(m.data, "backups")
+	token := filepath.Join(secrets, "blog", "token")
+	require.NoError(t, os.RemoveAll(secrets))
+	require.Contains(t, m.run("restore", file), "Replaced the Secret blog")
+	require.Equal(t, "second", m.read(token))
+
+	// The guests' backups arrive after the restore.
+	require.NoError(t, errors.Join(os.RemoveAll(secrets), os.Rename(backups, backups+".away")))
+	require.Contains(t, m.run("restore", file), "--newer-secrets")
 	require.Equal(t, "first", m.read(token))
+	require.NoError(t, errors.Join(os.RemoveAll(backups), os.Rename(backups+".away", backups)))
 	m.run("restore", file, "--newer-secrets")
 	require.Equal(t, "second", m.read(token))
 }
