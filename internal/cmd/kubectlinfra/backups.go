@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/secretoutput"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -39,7 +40,7 @@ func newBackups(f *factory, s Streams) *cobra.Command {
 			"With --print-password, an administrator can print the default password with which restic opens the guest's repository. " +
 			"Without a name, it prints this installation's password, and one more line for each imported recovery key.",
 		Example: "  kubectl infra backups\n  kubectl infra backups db\n  kubectl infra backups db --manifest > db.yaml\n" +
-			"  (umask 077; kubectl infra backups db --print-password > restic.password)",
+			"  kubectl infra backups db --print-password > restic.password",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0 && o.manifest || len(args) > 2:
@@ -223,6 +224,9 @@ func (o *backupsOptions) printTable(list *guestdata.BackupList) error {
 
 // printPasswords prints only the passwords to standard output, so that restic can read them from a file.
 func (o *backupsOptions) printPasswords(access *guestdata.BackupAccess) error {
+	if err := secretoutput.Protect(o.rawOut); err != nil {
+		return err
+	}
 	if o.output != "" {
 		return o.encode(access, o.output)
 	}

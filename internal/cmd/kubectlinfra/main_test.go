@@ -155,6 +155,7 @@ func TestPlugin(t *testing.T) {
 		"deleted while awaited":      testDeletedWhileAwaited,
 		"delete":                     testDelete,
 		"create without waiting":     testCreateWithoutController,
+		"secrets in a file":          testSecretOutputIsPrivate,
 		"tree":                       testTree,
 	} {
 		t.Run(name, func(t *testing.T) { run(t, p) })

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/secretoutput"
 )
 
 // newRecoveryKey returns `kubectl infra recovery-key`.
@@ -30,13 +31,16 @@ func newRecoveryKey(f *factory, s Streams) *cobra.Command {
 		Short: "Export or import the key that recovers guests after the store is lost",
 		Long: "Export or import the key that recovers guests after the store is lost.\n\n" +
 			"Anyone who has the key can log in as root to every guest of the installation. Store it like a root password.",
-		Example: "  (umask 077; kubectl infra recovery-key export > recovery.key)\n  kubectl infra recovery-key import recovery.key",
+		Example: "  kubectl infra recovery-key export > recovery.key\n  kubectl infra recovery-key import recovery.key",
 		Args:    noCommand,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return usage(cmd, "specify export or import") },
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use: "export", Short: "Print this installation's key and all imported keys", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := secretoutput.Protect(s.rawOut); err != nil {
+				return err
+			}
 			response, err := call(cmd.Context(), recovery.KeyRequest{})
 			if err == nil {
 				_, err = io.WriteString(s.Out, recovery.FormatKeys(response.Keys))
@@ -55,7 +59,7 @@ func newRecoveryKey(f *factory, s Streams) *cobra.Command {
 				_, err = fmt.Fprintf(s.Out, "recovery keys imported: %d new, %d already known\n", response.Added, len(keys)-response.Added)
 			}
 			if err == nil && response.Added > 0 {
-				fmt.Fprintln(s.withCommandName(s.Err), "New guests use this installation's own key. To save all keys, run: (umask 077; kubectl infra recovery-key export > all-recovery.key)")
+				fmt.Fprintln(s.withCommandName(s.Err), "New guests use this installation's own key. To save all keys, run: kubectl infra recovery-key export > all-recovery.key")
 			}
 			return err
 		},

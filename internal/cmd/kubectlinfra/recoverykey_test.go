@@ -2,6 +2,9 @@ package kubectlinfra
 
 import (
 	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -30,5 +33,19 @@ func TestKeyFilesAsUsersSaveThem(t *testing.T) {
 		_, err := readKeys("-", strings.NewReader(text))
 		require.ErrorContains(t, err, want)
 		require.NotRegexp(t, "abab|cdcd", err.Error(), "the error contains part of a key")
+	}
+}
+
+func testSecretOutputIsPrivate(t *testing.T, p plugin) {
+	for _, command := range []string{"recovery-key export", "backups --print-password", "backups --print-password -o json"} {
+		file, err := os.Create(filepath.Join(t.TempDir(), "secret"))
+		require.NoError(t, err)
+		require.NoError(t, file.Chmod(0o644))
+		var errOut strings.Builder
+		require.Zero(t, Run(t.Context(), append(strings.Fields(command), "--kubeconfig", p.Kubeconfig), Streams{Out: file, Err: &errOut}), &errOut)
+		info, err := file.Stat()
+		require.NoError(t, errors.Join(err, file.Close()))
+		require.NotZero(t, info.Size(), command)
+		require.Equal(t, os.FileMode(0o600), info.Mode(), command)
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/secretoutput"
 )
 
 // backupFormat is the version of the backup's layout.
@@ -94,13 +95,13 @@ func (c *cli) newBackup() *cobra.Command {
 	}
 }
 
-// checkBackupTarget refuses a terminal, and a file that is not an earlier backup.
+// checkBackupTarget refuses a terminal, and a file that is not an earlier backup. It makes a redirected output private.
 func checkBackupTarget(path string, stdout io.Writer) error {
 	if path == "-" {
 		if f, ok := stdout.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 			return errors.New("standard output is a terminal: redirect it, or specify a file")
 		}
-		return nil
+		return secretoutput.Protect(stdout)
 	}
 	refusal := fmt.Errorf("%s exists and is not a backup: choose another name, or specify - for standard output", path)
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
@@ -170,7 +171,8 @@ func (c *cli) newRestore() *cobra.Command {
 		Short: "Restore the store from a backup, on this machine or a new one",
 		Long: "Restore the store from a backup. Stop the service first. Specify - to read standard input. " +
 			"The configuration, credentials and Secrets are restored only if " +
-			"they are missing, and guests' disks and backups are never changed.\n\nThe previous embedded store is kept next to the new one. A database must be empty.",
+			"they are missing, and guests' disks and backups are never changed. If a guest's backup has a newer version of a restored Secret, " +
+			"that version is used, because the guest's data belongs to it.\n\nThe previous embedded store is kept next to the new one. A database must be empty.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var b *backup

@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/installation/localserver"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/secretoutput"
 )
 
 func (c *cli) newKubeconfig() *cobra.Command {
@@ -45,7 +46,7 @@ func (c *cli) newKubeconfig() *cobra.Command {
 			case len(args) == 0:
 				text, err = c.copyToHome(content)
 			case args[0] == "-":
-				text = string(content)
+				text, err = string(content), secretoutput.Protect(cmd.OutOrStdout())
 			default:
 				text, err = c.copyToFile(content, args[0])
 			}

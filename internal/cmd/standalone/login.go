@@ -28,7 +28,8 @@ type loginOptions struct {
 }
 
 func (o *loginOptions) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.passwordFile, "password-file", "", "File that contains an app password. By default, the command asks for one.")
+	cmd.Flags().StringVar(&o.passwordFile, "password-file", "", "File that contains an app password. By default, the command asks for one. "+
+		"If you supply the main password, the command creates an app password, and stores only that.")
 	cmd.Flags().BoolVar(&o.oauth, "oauth", false, "Log in with a browser instead of an app password. The service can then write only this "+
 		"project's records, but you must log in again every two weeks unless you set --client-id.")
 	o.client.AddFlags(cmd.Flags())
@@ -59,6 +60,26 @@ func (o *loginOptions) login(cmd *cobra.Command, cli *cli, c *Config) (map[strin
 	if err != nil {
 		return nil, err
 	}
+	client, err := c.openSession(ctx, ids, password)
+	if err != nil {
+		return nil, err
+	}
+	if err := atproto.RequireSwap(ctx, client, out); err != nil {
+		return nil, err
+	}
+	if client.UsesMainPassword() {
+		name := appPasswordName()
+		if password, err = client.CreateAppPassword(ctx, name); err != nil {
+			return nil, fmt.Errorf("this is the account's main password, which is never stored, and the PDS has not created an app password in its place: "+
+				"create one in the account's settings, or use --oauth (%w)", err)
+		}
+		fmt.Fprintf(out, "That is the account's main password, so only the new app password %q is stored. You can revoke it in the account's settings.\n", name)
+	}
+	return map[string][]byte{credentials.IdentifierKey: []byte(c.Account), credentials.PasswordKey: []byte(password)}, nil
+}
+
+// openSession logs in to the account with a password.
+func (c *Config) openSession(ctx context.Context, ids *atproto.DIDResolver, password string) (*atproto.Client, error) {
 	id, err := ids.Resolve(ctx, c.Account)
 	if err != nil {
 		return nil, err
@@ -68,17 +89,7 @@ func (o *loginOptions) login(cmd *cobra.Command, cli *cli, c *Config) (map[strin
 	if errors.Is(err, atproto.ErrUnauthorized) {
 		return nil, fmt.Errorf("%.256s refused the password: create an app password in the account's settings, or use --oauth", id.PDSEndpoint())
 	}
-	if err != nil {
-		return nil, err
-	}
-	if err := atproto.RequireSwap(ctx, client, out); err != nil {
-		return nil, err
-	}
-	if client.UsesMainPassword() {
-		fmt.Fprintln(out, "Warning: this is the account's main password, with which anyone who reads the data directory or a backup can take over "+
-			"the account. To replace it, create an app password in the account's settings, and run:\n  "+cli.command("login"))
-	}
-	return map[string][]byte{credentials.IdentifierKey: []byte(c.Account), credentials.PasswordKey: []byte(password)}, nil
+	return client, err
 }
 
 // password reads the password from one of three sources: the password file, the terminal, or the

@@ -151,19 +151,6 @@ func TestVouches(t *testing.T) {
 	m.plugin("wait", "any", "--for=delete", "--timeout="+testwait.Timeout.String())
 }
 
-func TestMainPasswordGetsAWarning(t *testing.T) {
-	t.Parallel()
-	m := newMachine(t)
-	var app struct{ Password string }
-	require.NoError(t, m.pds.Clients()["alice"].Procedure(t.Context(), "com.atproto.server.createAppPassword", map[string]any{"name": "infra"}, &app))
-	require.NoError(t, m.setup(app.Password, "--request"))
-	for password, warns := range map[string]bool{app.Password: false, m.pds.Accounts[0].Password: true} {
-		var out testbinary.Buffer
-		require.NoError(t, m.do(t.Context(), &out, password, "login"))
-		require.Equal(t, warns, strings.Contains(out.String(), "Warning: this is the account's main password"), out.String())
-	}
-}
-
 func TestLocalChecksPrecedeTheStoreAndTheLogin(t *testing.T) {
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request")
