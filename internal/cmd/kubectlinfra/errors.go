@@ -112,3 +112,6 @@ func statusMessage(err error, s metav1.Status) string {
 	}
 	return "Error from server: " + err.Error()
 }
+
+// errSSHSettings means that ssh -G has failed.
+var errSSHSettings = errors.New("the settings of OpenSSH cannot be read")

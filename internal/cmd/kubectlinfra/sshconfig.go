@@ -54,10 +54,16 @@ func newSSHConfig(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if file != "" {
+				source.UserConfig = path
+			}
+			// The file may not exist yet. Each connection repeats the check, and fails if it cannot read the settings.
+			if err := d.checkRemoteForwards(cmd.Context(), source.UserConfig, name); err != nil && !errors.Is(err, errSSHSettings) {
+				return err
+			}
 			if err := d.install(path, source, overwrite); err != nil {
 				return err
 			}
-			d.warnOfRemoteForward(cmd.Context(), path, s.Err)
 			option := ""
 			if file != "" {
 				option = "-F " + printable.ShellQuote(path) + " "

@@ -1,9 +1,9 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
@@ -20,10 +20,10 @@ var connectionKeywords = []string{
 // forwardingOptions is like options, but lets the forwards on the command line work. OpenSSH can only clear all forwards
 // together. If the user's configuration has some, ssh therefore does not read it, and gets its other settings as options.
 func (l *sshLogin) forwardingOptions(ctx context.Context) ([]string, error) {
-	options := append([]string{"-o", "ClearAllForwardings=no", "-o", "Tunnel=no"}, l.options()...)
+	options := append([]string{"-o", "ClearAllForwardings=no"}, l.options()...)
 	settings := openssh.Resolve(ctx, slices.Concat(options, []string{"--", l.Address})...)
 	if settings == nil {
-		return nil, fmt.Errorf("the settings of OpenSSH cannot be read: check the result of: ssh -G %s", l.Address)
+		return nil, fmt.Errorf("%w: check the result of: ssh -G %s", errSSHSettings, l.Address)
 	}
 	if settings["remoteforward"] == "" && settings["localforward"] == "" && settings["dynamicforward"] == "" {
 		return options, nil
@@ -62,13 +62,28 @@ func jumpCommand(jumps string) string {
 	return command + ` "` + strings.Trim(host, "[]") + `"`
 }
 
-// warnOfRemoteForward warns if the user's own ssh gives a forward to every guest of the domain. The domain's settings
-// cannot clear it, because that would also disable ssh -L and the editors that depend on it.
-func (d sshDomain) warnOfRemoteForward(ctx context.Context, userConfig string, w io.Writer) {
-	// No guest can have this name, so ssh-prepare does not contact the server.
-	forward := openssh.Resolve(ctx, "-F", userConfig, "_."+d.name())["remoteforward"]
-	if forward != "" {
-		fmt.Fprintf(w, "Warning: %s gives every guest RemoteForward %s, through which the guest's host can reach your computer; "+
-			"move that setting below the line: Host * !*.%s !*.%s\n", userConfig, forward, d.name(), ephemeralPrefix+d.name())
+// checkRemoteForwards returns an error if the user's ssh gives the guests of a domain a forward that is meant for all hosts.
+// The domain's settings cannot clear it, because that would also disable ssh -L and the editors that depend on it.
+// An empty userConfig selects the default files of ssh.
+func (d sshDomain) checkRemoteForwards(ctx context.Context, userConfig, domain string) error {
+	var options []string
+	if userConfig != "" {
+		options = []string{"-F", userConfig}
 	}
+	// No guest can have this name, so ssh-prepare returns before it calls this function again.
+	ofGuests, err := openssh.RemoteForwards(ctx, append(options, "_."+domain)...)
+	var ofOthers []string
+	if err == nil && len(ofGuests) > 0 {
+		ofOthers, err = openssh.RemoteForwards(ctx, append(options, "_")...)
+	}
+	if err != nil {
+		return fmt.Errorf("%w (%w): check the result of ssh -G, and run kubectl infra ssh-config --domain=%s again", errSSHSettings, err, d.name())
+	}
+	for _, forward := range ofGuests {
+		if slices.Contains(ofOthers, forward) {
+			return fmt.Errorf("%s gives RemoteForward %s to every host, so the owner of a guest's host could reach your computer: "+
+				"move that setting below the line: Host * !*.%s !*.%s", cmp.Or(userConfig, "your SSH configuration"), forward, d.name(), ephemeralPrefix+d.name())
+		}
+	}
+	return nil
 }

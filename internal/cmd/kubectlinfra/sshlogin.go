@@ -130,7 +130,7 @@ func sshSettings(a *guestaccess.SSHAccess, alias string, files loginFiles, proxi
 		"StrictHostKeyChecking=yes", "CheckHostIP=no", "UpdateHostKeys=no", "VerifyHostKeyDNS=no",
 		// The guest may run on a stranger's machine, so forwarding must stay off even if the user's
 		// configuration enables it for all hosts.
-		"ForwardAgent=no", "ForwardX11=no",
+		"ForwardAgent=no", "ForwardX11=no", "Tunnel=no",
 		// ConnectTimeout also limits the wait for the SSH banner, so ssh does not hang if the guest
 		// is frozen.
 		"ConnectTimeout=" + strconv.Itoa(int(timeout.Seconds())), "ServerAliveInterval=15", "ServerAliveCountMax=4",

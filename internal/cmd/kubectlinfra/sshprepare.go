@@ -56,6 +56,9 @@ func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 	if err := cmp.Or(sourceErr, keyErr); err != nil {
 		return fmt.Errorf("the files in %s are damaged: %w: run kubectl infra ssh-config --domain=%s again", d.dir, err, d.name())
 	}
+	if err := d.checkRemoteForwards(ctx, source.UserConfig, host[strings.LastIndexByte(host, '.')+1:]); err != nil {
+		return err
+	}
 	deployments, contracts, err := source.connect(f)
 	if _, unreachable := errors.AsType[*remote.Error](err); unreachable {
 		return err

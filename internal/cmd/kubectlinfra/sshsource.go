@@ -19,6 +19,8 @@ type guestSource struct {
 	Deployments pinnedContext `json:"deployments"`
 	// Contracts is set if another cluster serves the ComputeContracts.
 	Contracts *pinnedContext `json:"contracts,omitempty"`
+	// UserConfig is the OpenSSH configuration that includes the domain. It is empty for ~/.ssh/config.
+	UserConfig string `json:"userConfig,omitempty"`
 }
 
 // pinnedContext is a kubeconfig context that does not depend on the working directory, the
