@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -43,11 +44,15 @@ func AddGuest(ctx context.Context, c *client.Client, d *client.Deployment, serve
 		if err != nil {
 			return err
 		}
-		if err := checkAddition(old, contract.Name, d.Spec.Private == nil); err != nil {
+		public := !ptr.Deref(d.Spec.Private, false)
+		if err := checkAddition(old, contract.Name, public); err != nil {
 			return err
 		}
 		edited := view.AsDeployment(old.Object.DeepCopyObject())
 		spec := edited.Spec
+		if public {
+			spec.Private = new(false)
+		}
 		spec.Contracts = append(spec.Contracts, contract)
 		spec.Secrets = client.RestoreEntries(spec.Secrets, d.Spec.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == contract.Name })
 		spec.Backups = client.RestoreEntries(spec.Backups, d.Spec.Backups, func(e v1alpha1.ContractBackup) bool { return e.Contract == contract.Name })

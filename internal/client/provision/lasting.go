@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,7 +38,7 @@ type LastingOptions struct {
 	SSHKeys     []string
 	Secret      *v1alpha1.SecretReference
 	Connections []v1alpha1.Connection
-	// Public publishes the deployment as a record.
+	// Public publishes the deployment as a record, including its scripts.
 	Public bool
 	// TTL is the guest's lifetime. If it is zero, the guest has no deadline.
 	TTL time.Duration
@@ -74,9 +75,7 @@ func LastingDeployment(o *LastingOptions) (*client.Deployment, error) {
 	if err := o.addData(&spec); err != nil {
 		return nil, err
 	}
-	if !o.Public {
-		spec.Private = new(true)
-	}
+	spec.Private = new(!o.Public)
 	meta := metav1.ObjectMeta{Name: o.Name}
 	if o.TTL == 0 {
 		return view.AsDeployment(&v1alpha1.Infra{ObjectMeta: meta, Spec: spec}), nil
@@ -139,15 +138,26 @@ func (o *LastingOptions) addData(spec *v1alpha1.InfraSpec) error {
 	return nil
 }
 
-// DataWarnings describes the likely mistakes in DataPaths.
-func (o *LastingOptions) DataWarnings() (warnings []string) {
-	for _, dir := range o.DataPaths {
-		if strings.Contains(dir, ",/") {
-			warnings = append(warnings, fmt.Sprintf("--data %q is one directory whose name contains a comma; to back up several directories, repeat --data", dir))
+// directorySeparator matches a comma in front of an absolute path. Any other comma belongs to a directory's name.
+var directorySeparator = regexp.MustCompile(`,\s*/`)
+
+// ParseDirectories returns the directories in values that each name one directory, or several with commas between them.
+func ParseDirectories(values []string) (dirs []string) {
+	for _, value := range values {
+		for i, dir := range directorySeparator.Split(value, -1) {
+			if i > 0 {
+				dir = "/" + dir
+			}
+			dirs = append(dirs, dir)
 		}
 	}
+	return dirs
+}
+
+// DataWarnings names the directories of a clone's source that DataPaths omits.
+func (o *LastingOptions) DataWarnings() (warnings []string) {
 	if len(o.DataPaths) == 0 || o.From == nil || o.From.Source.Deployment == nil || !o.From.Source.Deployment.HasData(o.From.Source.Contract) {
-		return warnings
+		return nil
 	}
 	source := o.From.Source
 	for _, dir := range source.Deployment.Declared(source.Contract).Data.Paths {

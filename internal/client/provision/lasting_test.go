@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The source of a clone declares /srv. Only a list with commas and paths that omit /srv must cause a warning.
+// The source of a clone declares /srv. Only paths that omit /srv must cause a warning.
 func TestDataWarnings(t *testing.T) {
 	infra := &v1alpha1.Infra{}
 	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "db", Data: &v1alpha1.ContractData{Paths: []string{"/srv"}}}}
@@ -19,9 +19,8 @@ func TestDataWarnings(t *testing.T) {
 	require.Empty(t, o.DataWarnings())
 	o.DataPaths = []string{"/srv/", "/opt/a,b"}
 	require.Empty(t, o.DataWarnings())
-	o.DataPaths = []string{"/sr", "/opt/a,/opt/b"}
+	o.DataPaths = []string{"/sr", "/opt/a"}
 	warnings := o.DataWarnings()
-	require.Len(t, warnings, 2)
-	require.Contains(t, warnings[0], "repeat --data")
-	require.Contains(t, warnings[1], `declares "/srv"`)
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0], `declares "/srv"`)
 }

@@ -77,7 +77,7 @@ func newCreate(f *factory, s Streams) *cobra.Command {
 	o.addFlags(flags, "How long to wait until the guest is ready.")
 	o.addAccessFlags(cmd)
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, "TCP port of the guest to expose, such as 80 or http=8080. The host chooses the public port. You can repeat the flag.")
-	flags.StringArrayVar(&o.data, "data", nil, "Directory of the guest to back up, such as /var/lib/postgresql. You can repeat the flag.")
+	flags.StringArrayVar(&o.data, "data", nil, "Directory of the guest to back up, such as /var/lib/postgresql. You can repeat the flag, or separate directories with commas.")
 	o.backupLimit.add(flags)
 	flags.StringVar(&o.prepare, "prepare", "", "File with a script that installs packages in each new guest, before the data arrives. It requires --data.")
 	flags.StringVar(&o.from, "from", "", `Start with the data of a backup: NAME[/CONTRACT]@ID, where ID can be "latest". --data defaults to the paths of that guest.`)
@@ -124,7 +124,7 @@ func (o *createOptions) deployment(cmd *cobra.Command, f *factory, args []string
 	if err != nil {
 		return nil, usage(cmd, "invalid --check %v", err)
 	}
-	guest, err := o.guest(cmd, f, o.Streams)
+	guest, err := o.guest(cmd, f)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +165,7 @@ func (o *createOptions) contractName() string { return cmp.Or(o.contract, client
 
 // withData adds the flags about data, and returns the deployment.
 func (o *createOptions) withData(ctx context.Context, f *factory, lasting *provision.LastingOptions) (_ *client.Deployment, err error) {
-	lasting.DataPaths, lasting.MaxBackupSize = o.data, o.backupLimit.size
+	lasting.DataPaths, lasting.MaxBackupSize = provision.ParseDirectories(o.data), o.backupLimit.size
 	if lasting.Prepare, err = readScript("--prepare", o.prepare, "a script"); err != nil {
 		return nil, err
 	}

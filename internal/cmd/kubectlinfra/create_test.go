@@ -148,10 +148,20 @@ spec:
 	require.Contains(t, public.err, "Warning: with --public, anyone can read the user data")
 	var infra v1alpha1.Infra
 	require.NoError(t, yaml.UnmarshalStrict([]byte(public.out), &infra))
-	require.Nil(t, infra.Spec.Private)
+	require.Equal(t, new(false), infra.Spec.Private)
 	require.Equal(t, "#!/bin/sh\n", infra.Spec.Contracts[0].UserData)
 	require.NoError(t, os.WriteFile(script, nil, 0o600))
-	require.Contains(t, runOffline(t, "create", "web", "--dry-run", "--user-data", script).err, `setup.sh" is empty`)
+	empty := runOffline(t, "create", "web", "--dry-run", "--user-data", script)
+	require.Equal(t, 1, empty.code)
+	require.Contains(t, empty.err, `setup.sh" is empty`)
+}
+
+func TestDataAcceptsAListOfDirectories(t *testing.T) {
+	r := runOffline(t, "create", "web", "--dry-run", "-o", "yaml", "--data", "/srv/a,/srv/b/, /srv/c", "--data", "/opt/a,b")
+	require.Empty(t, r.err)
+	var infra v1alpha1.Infra
+	require.NoError(t, yaml.UnmarshalStrict([]byte(r.out), &infra))
+	require.Equal(t, []string{"/srv/a", "/srv/b", "/srv/c", "/opt/a,b"}, infra.Spec.Contracts[0].Data.Paths)
 }
 
 func TestCreateRejectsInvalidInput(t *testing.T) {

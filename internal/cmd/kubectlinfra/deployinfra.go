@@ -35,7 +35,7 @@ func (r *deployRun) infra(ctx context.Context) (*client.Deployment, error) {
 	if err != nil {
 		return nil, usage(r.cmd, "invalid --port %v", err)
 	}
-	guest, err := r.guest(r.cmd, r.factory, r.Streams)
+	guest, err := r.guest(r.cmd, r.factory)
 	if err != nil {
 		return nil, err
 	}

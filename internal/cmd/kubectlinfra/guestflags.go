@@ -84,7 +84,7 @@ func (o *guestFlags) checkTimeout(cmd *cobra.Command) error {
 func (o *guestFlags) progress(s Streams) *progress { return s.newProgress(o.quiet) }
 
 // guest returns the guest that the flags describe.
-func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (provision.GuestOptions, error) {
+func (o *guestFlags) guest(cmd *cobra.Command, f *factory) (provision.GuestOptions, error) {
 	guest := provision.GuestOptions{Image: o.image, Architecture: o.architecture, Isolation: o.isolation, ReadyTimeout: o.timeout}
 	if !slices.Contains([]string{"", v1alpha1.ArchitectureAMD64, v1alpha1.ArchitectureARM64}, o.architecture) {
 		return guest, usage(cmd, "invalid --architecture %q: use amd64 or arm64", o.architecture)
@@ -103,7 +103,7 @@ func (o *guestFlags) guest(cmd *cobra.Command, f *factory, s Streams) (provision
 		return guest, fmt.Errorf("--user-data %q: %w; no guest was requested, so correct the file and try again", o.userData, err)
 	}
 	if o.userData != "" && guest.UserData == "" {
-		fmt.Fprintf(s.Err, "Warning: --user-data %q is empty, so the guest gets no user data; specify a cloud-config or a script, or omit the flag\n", o.userData)
+		return guest, fmt.Errorf("--user-data %q is empty, so no guest was requested: specify a cloud-config or a script, or omit the flag", o.userData)
 	}
 	guest.Resources = o.resources(cmd)
 	return guest, nil

@@ -77,7 +77,7 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	pipes := make(chan os.Signal, 1)
 	signal.Notify(pipes, syscall.SIGPIPE)
 	defer signal.Stop(pipes)
-	guest, err := o.guest(cmd, f, s)
+	guest, err := o.guest(cmd, f)
 	if err != nil {
 		return err
 	}
