@@ -6,8 +6,10 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/client-go/rest"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/units"
@@ -57,6 +59,21 @@ func TemporaryDeployment(guest *GuestOptions, ttl time.Duration) *v1alpha1.Ephem
 			TTLSeconds: new(int32(ttl.Seconds())), TTLSecondsAfterFinished: new(int32(60)),
 		},
 	}
+}
+
+// ExtendTemporary raises the lifetime of a temporary deployment to ttl, and returns the resulting lifetime.
+// It keeps a longer lifetime that someone else has set.
+func ExtendTemporary(ctx context.Context, c *client.Client, name string, ttl time.Duration) (time.Duration, error) {
+	infra, err := c.API.EphemeralInfras().Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return 0, err
+	}
+	if current := time.Duration(ptr.Deref(infra.Spec.TTLSeconds, 0)) * time.Second; current >= ttl {
+		return current, nil
+	}
+	patch := fmt.Appendf(nil, `{"spec":{"ttlSeconds":%d}}`, int64(ttl.Seconds()))
+	_, err = c.API.EphemeralInfras().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+	return ttl, err
 }
 
 // DeleteTemporary deletes a temporary deployment, which releases its guest. If retryOutage is true,

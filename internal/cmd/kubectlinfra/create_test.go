@@ -72,9 +72,6 @@ func testLastingGuest(t *testing.T, p plugin) {
 	code := Run(t.Context(), []string{"--kubeconfig", p.Kubeconfig, "exec", "-i", "dev", "--", "sh", "-c", "cat >note; hostname; exit 9"},
 		Streams{In: strings.NewReader("kept"), Out: &output, Err: &output})
 	require.Equal(t, result{out: "dev\n", code: 9}, result{out: output.String(), code: code})
-	joined := p.do(t.Context(), "ssh", "dev", "--", "sh", "-c", "cd /etc && pwd")
-	require.Equal(t, "/root\n", joined.out)
-	require.Contains(t, joined.err, `does not keep "cd /etc && pwd" as one argument`)
 
 	p.do(t.Context(), "exec", "dev", "--", "poweroff") // The guest may close the connection first.
 	watch.shows(t, `\ndev +Stopped `)

@@ -3,7 +3,6 @@ package kubectlinfra
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -13,9 +12,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
-
-const joinHelp = "Like ssh, the command joins the arguments after -- with spaces, and the guest's shell splits the result again. " +
-	"Pass a shell command as one quoted argument. `kubectl infra exec` keeps arguments apart."
 
 // programNotFound is the exit code of a shell that cannot find a program.
 const programNotFound = 127
@@ -48,15 +44,11 @@ func newExec(f *factory, s Streams) *cobra.Command {
 			if user != "" {
 				options = append(options, "-l", user)
 			}
-			var words []string
-			for _, arg := range args[at:] {
-				words = append(words, printable.ShellQuote(arg))
-			}
 			err := f.withLogin(cmd.Context(), args[:at], func(l *sshLogin) error {
-				return s.raw().run(cmd.Context(), "ssh", slices.Concat(options, l.options(), []string{"--", l.Address, strings.Join(words, " ")}))
+				return s.raw().run(cmd.Context(), "ssh", slices.Concat(options, l.options(), []string{"--", l.Address, quoteWords(args[at:])}))
 			})
 			if e, ok := errors.AsType[*exit](err); ok && e.code == programNotFound && strings.Contains(args[at], " ") {
-				fmt.Fprintf(s.Err, "Warning: exec treats %s as the name of a program; to run a shell command, put sh -c before it\n", words[0])
+				fmt.Fprintf(s.Err, "Warning: exec treats %s as the name of a program; to run a shell command, put sh -c before it\n", quoteWords(args[at:at+1]))
 			}
 			return err
 		},
@@ -68,13 +60,23 @@ func newExec(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// warnIfSplit prints a warning if joining a command's arguments loses the boundaries of one of
-// them. A single argument is a shell command, which the user expects the shell to split.
-func warnIfSplit(w io.Writer, command []string, alternative string) {
-	if i := slices.IndexFunc(command, shellSplits); i >= 0 && len(command) > 1 {
-		fmt.Fprintf(w, "Warning: the arguments are joined with spaces, so the guest's shell does not keep %q as one argument; "+
-			"quote the whole command as one argument, or use %s\n", printable.Truncate(command[i], 60), alternative)
+// quoteWords returns a shell command that runs a program with exactly the given arguments.
+func quoteWords(args []string) string {
+	words := make([]string, len(args))
+	for i, arg := range args {
+		words[i] = printable.ShellQuote(arg)
 	}
+	return strings.Join(words, " ")
+}
+
+// checkJoinable returns an error if joining a command's arguments loses the boundaries of one of
+// them. A single argument is a shell command, which the user expects the shell to split.
+func checkJoinable(command []string) error {
+	if i := slices.IndexFunc(command, shellSplits); i >= 0 && len(command) > 1 {
+		return fmt.Errorf("nothing was run, because ssh joins the arguments with spaces, and the guest's shell would not keep %q as one argument: "+
+			"use kubectl infra exec, or quote the whole command as one argument", printable.Truncate(command[i], 60))
+	}
+	return nil
 }
 
 // shellSplits reports whether a shell would drop an argument or split it into several words. An

@@ -41,10 +41,12 @@ func newRun(f *factory, s Streams) *cobra.Command {
 		Short: "Request a temporary guest, open a shell or run a command in it, and release it",
 		Long: "Request a temporary guest, open a shell or run a command in it, and release it. The exit code is that of the shell or " +
 			"command, 1 if no guest became ready, 130 after Ctrl-C, 141 if the reader of its output has exited, " +
-			"and 255 if the connection failed.\n\n" + joinHelp + "\n\n" +
-			"The guest and its disk are deleted when the command ends, when you press Ctrl-C, or at the latest after --ttl. " +
+			"and 255 if the connection failed.\n\n" +
+			"One argument after -- is a shell command. Several arguments are a program and its exact arguments, as with `kubectl infra exec`.\n\n" +
+			"The guest and its disk are deleted when the command ends, when you press Ctrl-C, or at the latest at its deadline. " +
+			"Without --ttl, the plugin keeps the deadline 40 to 60 minutes ahead for as long as it runs. " +
 			"The guest belongs to a private EphemeralInfra, so neither the command nor the user data is published.\n\n" +
-			"If the connection is lost, the guest restarts or the terminal closes, the guest is kept until --ttl. A shell at a terminal " +
+			"If the connection is lost, the guest restarts or the terminal closes, the guest is kept until its deadline. A shell at a terminal " +
 			"reconnects for up to --timeout. A command is never started twice: the plugin prints how to return to the guest and how to end it.",
 		Example: "  kubectl infra run\n  kubectl infra run --bidder bob.example.com --cpu 4 --memory 8Gi -- nproc\n" +
 			"  tar -c src | kubectl infra run --ttl 3h -- 'tar -x --no-same-owner && make -C src test'",
@@ -55,7 +57,9 @@ func newRun(f *factory, s Streams) *cobra.Command {
 			if err := cmp.Or(checkTTL(cmd, o.ttl), o.checkTimeout(cmd)); err != nil {
 				return err
 			}
-			warnIfSplit(s.Err, args, "kubectl infra create and kubectl infra exec")
+			if len(args) > 1 {
+				args = []string{quoteWords(args)}
+			}
 			err := o.run(cmd, f, s, args)
 			if cmd.Context().Err() != nil {
 				return &exit{code: interrupted}
@@ -66,7 +70,8 @@ func newRun(f *factory, s Streams) *cobra.Command {
 	}
 	flags := cmd.Flags()
 	o.addFlags(flags, "How long to wait until the guest is ready, and how long to retry a connection.")
-	flags.DurationVar(&o.ttl, "ttl", time.Hour, "Maximum lifetime of the guest, at least one minute. It also applies if this program is killed.")
+	flags.DurationVar(&o.ttl, "ttl", time.Hour, "Maximum lifetime of the guest, at least one minute. It also applies if this program is killed. "+
+		"If you omit the flag, the lifetime is extended while this program runs.")
 	flags.CountVarP(&o.terminal, "tty", "t", "Allocate a terminal for the command, like ssh -t.")
 	return cmd
 }
@@ -92,7 +97,12 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	}
 	t, p := client.Target{Kind: client.EphemeralInfras, Name: infra.Name}, o.progress(s)
 	defer p.show("")
-	p.show(fmt.Sprintf("Requesting a guest as %s, which ends after %s at the latest", t.Arg(), duration.HumanDuration(o.ttl)))
+	extends := !cmd.Flags().Changed("ttl")
+	if extends {
+		p.show(fmt.Sprintf("Requesting a guest as %s, which ends with this command", t.Arg()))
+	} else {
+		p.show(fmt.Sprintf("Requesting a guest as %s, which ends after %s at the latest", t.Arg(), duration.HumanDuration(o.ttl)))
+	}
 	_, err = c.API.EphemeralInfras().Create(ctx, infra, metav1.CreateOptions{FieldManager: "kubectl-infra"})
 	if apierrors.IsAlreadyExists(err) || apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 		return err
@@ -101,6 +111,7 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	// below always tries to delete the object.
 	created := err == nil
 	session := &runSession{Streams: s, options: o, client: c, contracts: contracts, target: t, progress: p, command: command}
+	session.ttl.Store(int64(o.ttl))
 	defer func() {
 		if session.keep {
 			session.explainKept(cmd.Flags())
@@ -110,6 +121,9 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	}()
 	if err != nil {
 		return err
+	}
+	if extends {
+		defer session.keepExtending(ctx)()
 	}
 	d, err := o.await(ctx, c, t, p)
 	if err != nil {

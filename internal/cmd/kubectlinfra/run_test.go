@@ -3,14 +3,19 @@ package kubectlinfra
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	testingclock "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
@@ -55,6 +60,52 @@ func TestRun(t *testing.T) {
 		_, err = p.Hosting.ComputeOffers().Patch(t.Context(), offers.Items[0].Name, types.MergePatchType, patch, metav1.PatchOptions{})
 		require.NoError(t, err)
 		require.Equal(t, "running\n", p.run(t, "run", "--", "echo running"))
+		released(t)
+	})
+	t.Run("keeps several arguments apart", func(t *testing.T) {
+		require.Equal(t, "[a b][][$HOME]", p.run(t, "run", "--", "sh", "-c", `printf '[%s]' "$@"`, "sh", "a b", "", "$HOME"))
+		released(t)
+	})
+	t.Run("extends the deadline only without --ttl", func(t *testing.T) {
+		clock := testingclock.NewFakeClock(time.Now())
+		start := func(flags ...string) (name string, finish func()) {
+			var out, errOut testbinary.Buffer
+			in, typed := io.Pipe()
+			code := make(chan int, 1)
+			go func() {
+				args := slices.Concat([]string{"--kubeconfig", p.Kubeconfig, "run"}, flags, []string{"--", "echo started; cat"})
+				code <- Run(t.Context(), args, Streams{In: in, Out: &out, Err: &errOut, Clock: clock})
+			}()
+			testwait.Until(t, "the command", func() error {
+				if out.Len() == 0 {
+					return fmt.Errorf("no output; the errors are %q", errOut.String())
+				}
+				return nil
+			})
+			return regexp.MustCompile(`run-\w{8}`).FindString(errOut.String()), func() {
+				require.NoError(t, typed.Close())
+				require.Zero(t, <-code, errOut.String())
+			}
+		}
+		lifetime := func(name string) time.Duration {
+			run, err := p.Client.SocialwebV1alpha1().EphemeralInfras().Get(t.Context(), name, metav1.GetOptions{})
+			require.NoError(t, err)
+			return time.Duration(*run.Spec.TTLSeconds) * time.Second
+		}
+		limited, finishLimited := start("--ttl=1h")
+		open, finishOpen := start()
+		for _, want := range []time.Duration{90 * time.Minute, 2 * time.Hour} {
+			clock.Step(30 * time.Minute)
+			testwait.Until(t, "the extension", func() error {
+				if got := lifetime(open); got != want {
+					return fmt.Errorf("the lifetime is %s, want %s", got, want)
+				}
+				return nil
+			})
+		}
+		require.Equal(t, time.Hour, lifetime(limited))
+		finishLimited()
+		finishOpen()
 		released(t)
 	})
 	t.Run("is private, has a deadline and releases on an interrupt", func(t *testing.T) {

@@ -5,29 +5,20 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/util/duration"
 
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
-// expiry returns the time at which the guest's lifetime ends. Round(0) strips the monotonic clock
-// reading, so that comparisons use the wall clock. The monotonic clock stops while this machine
-// sleeps, but the guest's lifetime keeps running.
-func (r *runSession) expiry() time.Time { return r.progress.started.Round(0).Add(r.options.ttl) }
-
-func (r *runSession) lifetime() string { return duration.HumanDuration(r.options.ttl) }
-
 // explainKept prints how to reconnect to a guest that was not released, and how to end that guest.
 // It prints this even with --quiet.
 func (r *runSession) explainKept(flags *pflag.FlagSet) {
 	r.progress.show("")
-	fmt.Fprintf(r.Err, "The guest is kept until %s (--ttl %s).\n  To return to it: kubectl infra ssh %s%s%s\n  To end it now:   %s\n",
-		r.expiry().Format("2006-01-02 15:04:05 MST"), r.lifetime(), r.target.Arg(), repeatFlags(flags, serverFlags...),
+	fmt.Fprintf(r.Err, "The guest is kept until %s.\n  To return to it: kubectl infra ssh %s%s%s\n  To end it now:   %s\n",
+		r.expiry().Format("2006-01-02 15:04:05 MST"), r.target.Arg(), repeatFlags(flags, serverFlags...),
 		repeatFlags(flags, "contracts-kubeconfig"), r.deleteCommand(flags))
 }
 

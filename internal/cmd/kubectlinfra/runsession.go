@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -35,6 +36,8 @@ type runSession struct {
 	target            client.Target
 	progress          *progress
 	command           []string
+	// ttl is the guest's current lifetime as a time.Duration.
+	ttl atomic.Int64
 
 	// The keep field is true if a session may still be running in the guest. The guest must then
 	// not be released. A session counts as running from the moment it may have started until it
@@ -189,7 +192,7 @@ func (r *runSession) refresh(ctx context.Context) (d *client.Deployment, ended e
 		err == nil && (d.Meta.DeletionTimestamp != nil || client.EndedError(d, client.GuestContract) != nil)
 	switch {
 	case !r.Clock.Now().Before(r.expiry().Add(-time.Second)) && (gone || err == nil):
-		return nil, fmt.Errorf("the guest reached its lifetime of %s: to keep a guest longer, raise --ttl", r.lifetime())
+		return nil, fmt.Errorf("the guest reached its lifetime of %s: to keep a guest longer, specify a longer --ttl", r.lifetime())
 	case gone:
 		return nil, errors.New("the guest has ended: it was powered off, deleted, or ended by its host")
 	}

@@ -19,7 +19,9 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 		Use:        "ssh (NAME | TYPE/NAME) [CONTRACT] [-- COMMAND...]",
 		SuggestFor: []string{"shell", "sh", "connect", "attach"},
 		Short:      "Log in to a contract's guest, or run a command in it",
-		Long: "Log in to a contract's guest, or run a command in it, using OpenSSH's ssh.\n\n" + joinHelp + "\n\n" +
+		Long: "Log in to a contract's guest, or run a command in it, using OpenSSH's ssh.\n\n" +
+			"Like ssh, the command joins the arguments after -- with spaces, and the guest's shell splits the result again. It refuses an argument that " +
+			"the shell would split. Pass a shell command as one quoted argument, or use `kubectl infra exec`, which keeps arguments apart.\n\n" +
 			"To log in as another user than root, use USER@NAME or -l. You do not need your own key. The command generates one, and the API server signs a certificate that is valid " +
 			"for ten minutes. The guest is verified against the host key in the bidder's receipt.",
 		Example: "  kubectl infra ssh dev\n  kubectl infra ssh web front -- uname -a\n  kubectl infra ssh web front -l app -t -- top\n" +
@@ -32,7 +34,9 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 			if len(target) == 0 || len(target) > 2 {
 				return usage(cmd, "specify a deployment and a contract, and put any command after --")
 			}
-			warnIfSplit(s.Err, command, "kubectl infra exec")
+			if err := checkJoinable(command); err != nil {
+				return err
+			}
 			var options []string
 			for flag, values := range map[string][]string{"-L": forward, "-R": remote, "-D": dynamic} {
 				for _, v := range values {
