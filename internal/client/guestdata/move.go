@@ -111,7 +111,7 @@ func confirmMove(ctx context.Context, p *client.GuestPair, host string, o *clien
 	if p.Spec.Data == nil {
 		o.Warn(p.String() + " declares no data, so its disk is not moved: the new guest starts with an empty disk")
 	}
-	return confirmReplacement(ctx, o, p, "This replaces the guest of %s with a guest at %s. %s", p, host, fate+unchecked(p))
+	return confirmHandover(ctx, o, p, "This replaces the guest of %s with a guest at %s. %s", p, host, fate+unchecked(p))
 }
 
 // awaitReplacement is like awaitResult, for an edit that requires a new guest.

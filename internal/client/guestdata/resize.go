@@ -77,7 +77,7 @@ func Resize(ctx context.Context, c *client.Client, g client.DeclaredGuest, size 
 		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
-		if err := confirmReplacement(ctx, o, p, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+unchecked(p)); err != nil {
+		if err := confirmHandover(ctx, o, p, "This replaces the guest of %s, changes its addresses, and runs its user data again. %s", p, fate+unchecked(p)); err != nil {
 			return nil, err
 		}
 	}

@@ -28,20 +28,26 @@ var systemMounts = []string{
 }
 
 // WarnOfUnsavedMounts names the mounts of a Compose project whose files end with the guests of the given contracts.
-// It never fails, because a broken guest must remain replaceable. The client must serve the ComputeContracts.
+// The client must serve the ComputeContracts.
 func WarnOfUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string, warn func(string)) {
+	if names := nameUnsavedMounts(ctx, c, d, contracts, warn); names != "" {
+		warn(fmt.Sprintf("%s loses the files in %s with its guest, because they are not backed up; "+
+			"to keep them, first add their directories to data.paths: kubectl edit infra %[1]s", d.Name, names))
+	}
+}
+
+// nameUnsavedMounts returns the names of those mounts, or "". It only warns if the guest does not list them, because a broken
+// guest must remain replaceable.
+func nameUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string, warn func(string)) string {
 	if !d.IsProject() || !d.HasData(client.GuestContract) || !slices.Contains(contracts, client.GuestContract) {
-		return
+		return ""
 	}
 	paths, err := unsavedMounts(ctx, c, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract})
 	if err != nil {
 		warn(fmt.Sprintf("the guest of %s has not listed its mounts; if a service mounts an absolute path read-only, the files there end with the guest", d.Name))
-		return
+		return ""
 	}
-	if names := nameUserMounts(paths); names != "" {
-		warn(fmt.Sprintf("%s loses the files in %s with its guest, because they are not backed up; "+
-			"to keep them, first add their directories to data.paths: kubectl edit infra %[1]s", d.Name, names))
-	}
+	return nameUserMounts(paths)
 }
 
 func unsavedMounts(ctx context.Context, c *client.Client, g client.DeclaredGuest) ([]string, error) {
@@ -80,5 +86,15 @@ func nameUserMounts(paths []string) string {
 // confirmReplacement is like ConfirmChange, for a change that replaces a running guest. Its warning also appears if nobody is asked.
 func confirmReplacement(ctx context.Context, o *client.DataOptions, p *client.GuestPair, format string, args ...any) error {
 	WarnOfUnsavedMounts(ctx, o.Contracts, p.Deployment, []string{p.Contract}, o.Warn)
+	return o.ConfirmChange(ctx, format, args...)
+}
+
+// confirmHandover is like confirmReplacement, for a move or a resize. The user expects such a change to keep the
+// project's files, so it is refused if it would lose some.
+func confirmHandover(ctx context.Context, o *client.DataOptions, p *client.GuestPair, format string, args ...any) error {
+	if names := nameUnsavedMounts(ctx, o.Contracts, p.Deployment, []string{p.Contract}, o.Warn); names != "" {
+		return fmt.Errorf("nothing was changed, because %s would lose the files in %s, which are not backed up: "+
+			"add their directories to data.paths with `kubectl edit infra %[1]s`, or deploy the project without these mounts", p.Deployment.Name, names)
+	}
 	return o.ConfirmChange(ctx, format, args...)
 }

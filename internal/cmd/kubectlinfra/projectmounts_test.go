@@ -37,12 +37,14 @@ func TestCommandsNameTheMountsThatTheyDrop(t *testing.T) {
 	assert.Contains(t, messagesOf("resize app --memory 600Mi --dry-run"), "has not listed its mounts")
 
 	p.run(t, "exec", "app", "--", "sh", "-ec", libraryProject, project.Runner)
-	for _, command := range []string{
-		"move app --to did:plc:aaaaaaaaaaaaaaaaaaaaaaaa --dry-run", "restore app --from latest --dry-run", "stage app --dry-run=client",
-		"delete app --dry-run", "resize app --memory 600Mi --yes --dry-run",
-	} {
+	for _, command := range []string{"restore app --from latest --dry-run", "stage app --dry-run=client", "delete app --dry-run"} {
 		assert.Contains(t, messagesOf(command), `loses the files in "/srv/music" with its guest`, command)
 	}
+	before := p.get(t, "app").Generation
+	for _, command := range []string{"move app --to did:plc:aaaaaaaaaaaaaaaaaaaaaaaa --wait=false", "resize app --memory 600Mi --yes"} {
+		p.refuses(t, `would lose the files in "/srv/music"`, command)
+	}
+	require.Equal(t, before, p.get(t, "app").Generation)
 
 	p.change(t, "app", func(o *v1alpha1.Infra) { o.Spec.Contracts[0].Data.Paths = []string{"/srv/compose", "/srv/music"} })
 	require.NotContains(t, messagesOf("resize app --memory 600Mi --timeout 2m"), "/srv/music\" with its guest")
