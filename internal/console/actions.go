@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -105,11 +106,11 @@ func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) 
 	requested := func(noun string) string { return "The " + noun + " of " + g.Name + " was requested" }
 	switch verb {
 	case "start":
-		result.Message, err = requested("start"), s.setPower(ctx, g, provision.Start)
+		result.Message, err = requested("start"), s.start(ctx, g, provision.Start)
 	case "stop":
 		result.Message, err = requested("stop"), s.setPower(ctx, g, provision.Stop)
 	case "restart":
-		result.Message, err = requested("restart"), s.setPower(ctx, g, provision.Restart)
+		result.Message, err = requested("restart"), s.start(ctx, g, provision.Restart)
 	case "delete":
 		result.Message, err = requested("deletion"), provision.Delete(ctx, c, &provision.Deletion{Deployment: g.d, Contracts: []string{g.Contract}}, false)
 	case "backup":
@@ -149,6 +150,14 @@ func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) 
 	}
 	result.Message = text(result.Message + ".")
 	return result, afterWrite(err)
+}
+
+// start is like setPower, for an edit that has no effect without a guest.
+func (s *Server) start(ctx context.Context, g *guest, edit provision.ContractEdit) error {
+	if err := provision.CheckStartable(g.d, g.Contract); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	return s.setPower(ctx, g, edit)
 }
 
 func (s *Server) setPower(ctx context.Context, g *guest, edit provision.ContractEdit) error {

@@ -149,7 +149,7 @@ func (change *ContractChange) send(ctx context.Context, c *client.Client, d *cli
 }
 
 // CheckRequestable returns an error if a request would start no guest, because one of the contracts
-// has ended. If such a contract has just been staged, CheckRequestable waits for the controller,
+// has ended or is being released. If such a contract has just been staged, CheckRequestable waits for the controller,
 // which would miss the staging if the request came first.
 func CheckRequestable(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
 	if view.HasEnded(d) {
@@ -159,6 +159,9 @@ func CheckRequestable(ctx context.Context, c *client.Client, d *client.Deploymen
 	defer cancel()
 	for _, name := range contracts {
 		declared := d.Declared(name)
+		if err := releaseError(d, name); err != nil {
+			return err
+		}
 		ended := client.EndedError(d, name)
 		if declared == nil || ended == nil || d.AwaitsGuest(name) {
 			continue
@@ -172,4 +175,35 @@ func CheckRequestable(ctx context.Context, c *client.Client, d *client.Deploymen
 		}
 	}
 	return nil
+}
+
+// releaseError returns an error if a contract's guest is being released, and a request would bring no other.
+func releaseError(d *client.Deployment, contract string) error {
+	declared := d.Declared(contract)
+	if declared == nil || declared.State == v1alpha1.ContractStaged || d.PhaseOf(contract) != v1alpha1.ContractPhaseReleasing || d.AwaitsGuest(contract) {
+		return nil
+	}
+	return fmt.Errorf("contract %s of %s is being released, which a request does not cancel: to get a new guest, "+
+		"run `kubectl infra stage %s %[1]s`, then request it", contract, d.Describe(), d.Arg())
+}
+
+// AwaitReleaseCanceled follows a request for contracts whose state was Released. It returns an error if the controller
+// has seen the release of one of them first.
+func AwaitReleaseCanceled(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
+	if len(contracts) == 0 {
+		return nil
+	}
+	if err := AwaitStateObserved(ctx, c, d, contracts); err != nil {
+		return err
+	}
+	d, err := c.Deployment(ctx, d.Target)
+	if err != nil {
+		return err
+	}
+	for _, name := range contracts {
+		if !d.AwaitsGuest(name) {
+			err = errors.Join(err, releaseError(d, name), client.EndedError(d, name))
+		}
+	}
+	return err
 }

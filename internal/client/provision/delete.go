@@ -32,7 +32,8 @@ func (x *Deletion) covers(d *client.Deployment) bool {
 
 // PlanDeletions returns one Deletion for each deployment that the references name. It changes
 // nothing. A name that does not exist is an error, unless ignoreAbsent is true. In that case, a name
-// without a type never selects an EphemeralInfra, so that a repeated command deletes nothing more.
+// without a type that selects an EphemeralInfra is an error, because a repeated command would otherwise delete
+// first an Infra and then the EphemeralInfra with the same name.
 func PlanDeletions(ctx context.Context, c *client.Client, refs []client.Reference, ignoreAbsent bool, warnings io.Writer) ([]*Deletion, error) {
 	var plan []*Deletion
 	for _, r := range refs {
@@ -51,10 +52,8 @@ func PlanDeletions(ctx context.Context, c *client.Client, refs []client.Referenc
 			continue
 		case err != nil:
 			return nil, err
-		case ignoreAbsent && d.Kind != r.Kind:
-			fmt.Fprintf(warnings, "Warning: %s was not deleted, because --ignore-not-found requires its type: specify %s\n",
-				d.Describe(), path.Join(d.Arg(), r.Contract))
-			continue
+		case ignoreAbsent && d.Kind != r.Kind && d.Meta.DeletionTimestamp == nil:
+			return nil, fmt.Errorf("nothing was deleted, because --ignore-not-found requires the type of %s: specify %s", d.Describe(), path.Join(d.Arg(), r.Contract))
 		}
 		contracts := []string{r.Contract}
 		if r.Contract == "" {

@@ -104,15 +104,9 @@ func AwaitPower(ctx context.Context, c *client.Client, name string, want v1alpha
 	return err
 }
 
-// servicesTimeout is how long a command waits for the services of a project whose guest has started.
-const servicesTimeout = 5 * time.Minute
-
-// AwaitServices waits until the checks of a project's running guest have a result. It returns a warning unless they pass.
-// That is no error, because the guest has started as requested.
-func AwaitServices(ctx context.Context, c *client.Client, name string) (warning string) {
-	ctx, cancel := context.WithTimeout(ctx, servicesTimeout)
-	defer cancel()
-	warning = "the state of the project's services is unknown: see kubectl infra status"
+// AwaitServices waits until the checks of a project's running guest have a result. It returns an error unless they pass.
+func AwaitServices(ctx context.Context, c *client.Client, name string) error {
+	result := errors.New("the state of the project's services is unknown: see kubectl infra status")
 	_ = client.Poll(ctx, client.ContractPollInterval, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		if err != nil {
@@ -120,13 +114,26 @@ func AwaitServices(ctx context.Context, c *client.Client, name string) (warning 
 		}
 		health := compute.Health(cc)
 		if health == nil || health.Status == metav1.ConditionTrue || cc.Spec.PowerState == v1alpha1.PowerStopped {
-			warning = ""
+			result = nil
 			return true, nil
 		}
-		warning = "the project's services do not work yet: " + printable.Line(health.Message)
+		result = fmt.Errorf("the project's services do not work: %s", printable.Line(health.Message))
 		return health.Status == metav1.ConditionFalse || compute.Departing(cc), nil
 	})
-	return warning
+	return result
+}
+
+// CheckStartable returns an error unless a contract has a guest, or is waiting for one.
+func CheckStartable(d *client.Deployment, contract string) error {
+	declared := d.Declared(contract)
+	if declared == nil || d.AwaitsGuest(contract) || declared.State == v1alpha1.ContractRequested && d.HasGuest(contract) {
+		return nil // ChangeContracts reports an unknown contract.
+	}
+	if ended := client.EndedError(d, contract); ended != nil {
+		return ended
+	}
+	return fmt.Errorf("contract %s of %s has no guest: to get one, run kubectl infra request %s %[1]s; "+
+		"to bring an ended guest back, run kubectl infra undelete %[3]s %[1]s", contract, d.Describe(), d.Arg())
 }
 
 // SkipStopBackup lets a guest stop without a backup. It waits until the ComputeContract has the request,

@@ -2,6 +2,7 @@ package provision
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -18,7 +19,7 @@ import (
 
 func TestTheWaitForServicesIgnoresTheResultBeforeARestart(t *testing.T) {
 	t.Parallel()
-	for result, want := range map[metav1.ConditionStatus]string{metav1.ConditionTrue: "^$", metav1.ConditionFalse: "do not work yet: after$"} {
+	for result, want := range map[metav1.ConditionStatus]string{metav1.ConditionTrue: "^<nil>$", metav1.ConditionFalse: "do not work: after$"} {
 		var reads atomic.Int32
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			cc := &v1alpha1.ComputeContract{Spec: v1alpha1.ComputeContractSpec{Checks: []v1alpha1.Check{{}}, RestartToken: "again"}}
@@ -33,7 +34,7 @@ func TestTheWaitForServicesIgnoresTheResultBeforeARestart(t *testing.T) {
 		t.Cleanup(server.Close)
 		c, err := client.New(&rest.Config{Host: server.URL})
 		require.NoError(t, err)
-		require.Regexp(t, want, AwaitServices(t.Context(), c, "web"))
+		require.Regexp(t, want, fmt.Sprint(AwaitServices(t.Context(), c, "web")))
 		require.EqualValues(t, 2, reads.Load())
 	}
 }

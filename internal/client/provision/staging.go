@@ -9,12 +9,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// AwaitStagingObserved waits until the controller has observed that the given contracts are staged,
+// AwaitStateObserved waits until the controller has observed the new state of the given contracts,
 // or until client.StageTimeout has passed. It does not wait for their guests to end.
 //
-// The controller sees only the current state of a contract. If a request came first, the contract
+// The controller sees only the current state of a contract. If a request came before it has seen a staging, the contract
 // would keep its guest, its outcome or its hold.
-func AwaitStagingObserved(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
+func AwaitStateObserved(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
 	observed := func(current *client.Deployment) (bool, error) {
 		return current.Status.ObservedGeneration >= d.Meta.Generation, nil
 	}

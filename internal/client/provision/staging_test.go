@@ -44,7 +44,7 @@ func TestStagingWaitsOnlyIfTheControllerCouldMissIt(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 			defer cancel()
 
-			err := AwaitStagingObserved(ctx, c, view.AsDeployment(infra), []string{"front"})
+			err := AwaitStateObserved(ctx, c, view.AsDeployment(infra), []string{"front"})
 			if test.waits {
 				require.ErrorContains(t, err, "check that the API server and the controller run")
 			} else {

@@ -27,6 +27,9 @@ import (
 // unnamedContract is the name for a recreated contract whose original name is unknown.
 const unnamedContract = "main"
 
+// servicesTimeout is how long an undelete waits for the services of a project whose guest has returned.
+const servicesTimeout = 5 * time.Minute
+
 // Options selects a kept disk and the contract that receives its guest.
 type Options struct {
 	Target client.Target
@@ -264,8 +267,10 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 	d, err := u.client.Deployment(ctx, u.Target)
 	if err == nil && d.IsProject() {
 		fmt.Fprintln(u.Messages, "Waiting for the project's services")
-		if warning := provision.AwaitServices(ctx, u.client, name); warning != "" {
-			fmt.Fprintln(u.Messages, "Warning: "+warning)
+		limited, cancel := context.WithTimeout(ctx, servicesTimeout)
+		defer cancel()
+		if err := provision.AwaitServices(limited, u.client, name); err != nil { // An error would end the guest that has just returned.
+			fmt.Fprintf(u.Messages, "Warning: %v\n", err)
 		}
 	}
 	if err == nil && d.HasData(u.Contract) {

@@ -29,13 +29,10 @@ type contractCommand struct {
 	all, yes, skipBackup bool
 	output, fieldManager string
 	dryRun               dryRunMode
+	// check refuses a change that would have no effect. It is nil if the verb refuses none.
+	check func(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error
 	// await waits for the change to take effect. It is nil if the verb does not wait.
 	await func(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error
-}
-
-// newContractCommand returns the command for a verb that changes the state of contracts.
-func newContractCommand(f *factory, s Streams, v verb) *cobra.Command {
-	return (&contractCommand{verb: v, Streams: s}).command(f)
 }
 
 func (m *contractCommand) command(f *factory) *cobra.Command {
@@ -76,9 +73,9 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 					return usage(cmd, "required contract not specified: use --all, or some of %s", strings.Join(contracts, ", "))
 				}
 			}
-			if m.name == "request" {
-				if err := provision.CheckRequestable(cmd.Context(), c, d, contracts); err != nil {
-					return fmt.Errorf("nothing was requested: %w", err)
+			if m.check != nil {
+				if err := m.check(cmd.Context(), c, d, contracts); err != nil {
+					return err
 				}
 			}
 			if m.endsGuests() {
@@ -102,7 +99,7 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 }
 
 func (m *contractCommand) run(ctx context.Context, f *factory, c *client.Client, t client.Target, contracts []string) error {
-	confirmed, released := sets.New[string](), sets.New[string]()
+	confirmed := sets.New[string]()
 	skipper, err := f.backupSkipper(c, m.skipBackup && m.dryRun == dryRunNone)
 	if err != nil {
 		return err
@@ -110,11 +107,6 @@ func (m *contractCommand) run(ctx context.Context, f *factory, c *client.Client,
 	result, err := provision.ChangeContracts(ctx, c, t, &provision.ContractChange{
 		Edit: m.fields, Contracts: contracts, All: m.all, DryRun: string(m.dryRun), FieldManager: m.fieldManager,
 		Confirm: func(ctx context.Context, d *client.Deployment, changed []string) error {
-			for _, name := range changed {
-				if declared := d.Declared(name); declared != nil && declared.State == v1alpha1.ContractReleased {
-					released.Insert(name)
-				}
-			}
 			if err := m.confirm(ctx, d, changed, confirmed); err != nil {
 				return err
 			}
@@ -131,7 +123,7 @@ func (m *contractCommand) run(ctx context.Context, f *factory, c *client.Client,
 	if err != nil {
 		return err
 	}
-	m.warn(result.Deployment, result.Selected, released)
+	m.warn(result.Deployment)
 	return m.printResult(result.Deployment, result.Selected, result.Changed)
 }
 
@@ -160,24 +152,12 @@ func (m *contractCommand) printResult(d *client.Deployment, contracts, changed [
 	return nil
 }
 
-// warn prints a warning if the change will have no effect. The set contains the contracts whose
-// state was Released before the change.
-func (m *contractCommand) warn(d *client.Deployment, contracts []string, released sets.Set[string]) {
-	if view.HasEnded(d) && m.name != "release" {
+// warn prints a warning if the state of the deployment keeps the change from having an effect now.
+func (m *contractCommand) warn(d *client.Deployment) {
+	switch {
+	case view.HasEnded(d) && m.name != "release":
 		fmt.Fprintf(m.Err, "Warning: %s has ended, so this change has no effect; to run it again, %s\n", d.Describe(), client.RerunAdvice)
-		return
-	}
-	if m.name != "request" {
-		return
-	}
-	if meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold) {
+	case m.name == "request" && meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold):
 		fmt.Fprintf(m.Err, "Warning: no guest is requested while %s is on hold: %s\n", d.Describe(), d.ConditionMessage(v1alpha1.ConditionOnHold))
-	}
-	for _, name := range contracts {
-		releasing := d.PhaseOf(name) == v1alpha1.ContractPhaseReleasing && !d.AwaitsGuest(name) // A staged contract gets a new guest.
-		if releasing || released.Has(name) && d.PhaseOf(name) != v1alpha1.ContractPhaseStaged {
-			fmt.Fprintf(m.Err, "Warning: contract %s was released, and a request does not cancel a release that has begun: "+
-				"if the guest ends, stage the contract, then request it again\n", name)
-		}
 	}
 }

@@ -210,7 +210,7 @@ func TestChangingAnEndedJobWarns(t *testing.T) {
 	require.ErrorContains(t, provision.CheckRequestable(t.Context(), new(client.Client), d, nil), client.RerunAdvice)
 	for _, name := range []string{"stage", "request"} {
 		var warnings strings.Builder
-		(&contractCommand{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d, []string{"job"}, nil)
+		(&contractCommand{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d)
 		require.Contains(t, warnings.String(), "has ended, so this change has no effect", name)
 	}
 }

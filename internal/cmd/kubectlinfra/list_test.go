@@ -52,7 +52,7 @@ func testGuestNames(t *testing.T, p plugin) {
 		assert.Equal(t, want[2], p.run(t, "list", name, "-o", "jsonpath={.items[*].contract}"))
 	}
 	assert.Contains(t, p.do(t.Context(), "undelete", "pair/a").err, "no kept disk matches einf/pair a")
-	assert.Contains(t, p.run(t, "restart", "pair/a"), "contract/a has no guest to restart")
+	p.refuses(t, "nothing was changed: contract a of ephemeralinfra pair has no guest", "restart pair/a")
 	jobs := strings.Fields(p.run(t, "list", "--ephemeral", "-o", "name"))
 	assert.Subset(t, jobs, []string{"solo", "einf/twin"})
 	assert.NotContains(t, jobs, "twin")
@@ -64,8 +64,8 @@ func testGuestNames(t *testing.T, p plugin) {
 
 	// The second deletion finds only the EphemeralInfra, and must keep it.
 	assert.Equal(t, "infra.socialweb.computer/twin deleted\n", p.run(t, "delete", "twin", "--ignore-not-found"))
-	assert.Equal(t, result{err: "Warning: ephemeralinfra twin was not deleted, because --ignore-not-found requires its type: specify einf/twin\n"},
-		p.do(t.Context(), "delete", "twin", "--ignore-not-found"))
+	p.fails(t, 1, "error: nothing was deleted, because --ignore-not-found requires the type of ephemeralinfra twin: specify einf/twin",
+		"delete", "twin", "--ignore-not-found")
 	assert.Equal(t, "ephemeralinfra.socialweb.computer/twin deleted\n", p.run(t, "delete", "einf/twin", "--ignore-not-found"))
 }
 

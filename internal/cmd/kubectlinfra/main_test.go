@@ -136,6 +136,7 @@ func TestPlugin(t *testing.T) {
 	for name, run := range map[string]func(*testing.T, plugin){
 		"request, stage, release":    testStateCommands,
 		"request after the end":      testRequestOfAnEndedContract,
+		"request during a release":   testRequestDuringARelease,
 		"deleted after staging":      testDeletedAfterStaging,
 		"a conflict is retried":      testConflictRetry,
 		"agree after a conflict":     testAgreeAfterAConflict,

@@ -106,6 +106,17 @@ func TestPowerCommandsKeepTheDisk(t *testing.T) {
 	p.run(t, "stop", "web", "front")
 	p.run(t, "release", "web", "front")
 	p.run(t, "wait", "web", "--for=contract/front=Released")
+	released := p.get(t, "web").Generation
+	for _, command := range []string{"start web", "restart web --wait=false", "start web --all"} {
+		p.refuses(t, "nothing was changed", command)
+	}
+	require.Equal(t, released, p.get(t, "web").Generation)
+	p.run(t, "stop", "web")
+
+	// The controller may not have seen the request when the start arrives.
+	p.run(t, "stage", "web")
+	p.run(t, "request", "web")
+	p.run(t, "start", "web")
 }
 
 func TestGuestsFindTheirPeers(t *testing.T) {
@@ -148,4 +159,6 @@ func TestGuestsFindTheirPeers(t *testing.T) {
 	p.run(t, "release", "web", "back")
 	p.run(t, "wait", "web", "--for=contract/back=Released")
 	expectPeers("AsRequested")
+	p.run(t, "start", "web", "--all")
+	p.refuses(t, "nothing was changed", "start web front back")
 }

@@ -12,61 +12,112 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
+	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// powerCommand is one run of a verb that changes the power state of guests.
+type powerCommand struct {
+	contractCommand
+	wait, skipStopBackup bool
+	timeout              time.Duration
+}
+
 // newPower returns the command for a verb that changes the power state of guests.
 func newPower(f *factory, s Streams, v verb) *cobra.Command {
-	block, skipBackup, timeout := true, false, 10*time.Minute
-	follow := func(ctx context.Context, c *client.Client, d *client.Deployment, computeContract string, contract *v1alpha1.Contract) error {
-		if skipBackup {
-			if err := provision.SkipStopBackup(ctx, c, computeContract); err != nil || !block {
-				return err
-			}
-		}
-		warn := func(message string) { fmt.Fprintf(s.Err, "Warning: contract %s: %s\n", contract.Name, message) }
-		err := provision.AwaitPower(ctx, c, computeContract, contract.Power(), warn)
-		if err == nil && d.IsProject() && contract.PowerState != v1alpha1.PowerStopped {
-			fmt.Fprintln(s.Err, "Waiting for the project's services")
-			if warning := provision.AwaitServices(ctx, c, computeContract); warning != "" {
-				warn(warning)
-			}
-		}
-		return err
-	}
-	m := &contractCommand{verb: v, Streams: s, await: func(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
-		if !block && !skipBackup {
-			return nil
-		}
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		var errs []error
-		for i := range d.Spec.Contracts {
-			contract := &d.Spec.Contracts[i]
-			request := slices.IndexFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract.Name })
-			switch ended := client.EndedError(d, contract.Name); {
-			case !slices.Contains(contracts, contract.Name):
-			case ended != nil && (request < 0 || contract.State != v1alpha1.ContractRequested):
-				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed: %v\n", contract.Name, ended)
-			case request < 0 || contract.State != v1alpha1.ContractRequested:
-				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed; to get a guest, run kubectl infra request %s %[1]s; "+
-					"to bring an ended guest back, run kubectl infra undelete %[2]s %[1]s\n", contract.Name, d.Arg())
-			default:
-				if err := follow(ctx, c, d, d.Status.Requests[request].ComputeContract, contract); err != nil {
-					errs = append(errs, fmt.Errorf("the change is saved for all selected contracts, but contract %s was not %s: %w", contract.Name, v.done, cmp.Or(ended, err)))
-				}
-			}
-		}
-		return errors.Join(errs...)
-	}}
+	m := &powerCommand{contractCommand: contractCommand{verb: v, Streams: s}}
+	m.await = m.awaitAll
 	cmd := m.command(f)
 	cmd.Long = v.short + ".\n\nThe command changes powerState or restartToken in the named contracts. A stopped guest keeps its " +
 		"addresses and stays rented. If a guest does not shut down in time, its host cuts the power, and stop prints a warning."
-	cmd.Flags().BoolVar(&block, "wait", block, "Wait until the host has applied the change. If a project starts, also wait up to five minutes for its services, and warn unless they work.")
-	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "The length of time to wait before giving up.")
-	if cmd.Name() == "stop" {
+	cmd.Flags().BoolVar(&m.wait, "wait", true, "Wait until the host has applied the change. If a project starts, also wait for its services, and fail unless they work.")
+	cmd.Flags().DurationVar(&m.timeout, "timeout", 10*time.Minute, "The length of time to wait before giving up.")
+	if m.stops() {
 		cmd.Long += " A guest with data is backed up first."
-		cmd.Flags().BoolVar(&skipBackup, "skip-backup", false, "Stop a guest with data without backing it up first.")
+		cmd.Flags().BoolVar(&m.skipStopBackup, "skip-backup", false, "Stop a guest with data without backing it up first.")
+	} else {
+		cmd.Long += " The command refuses a contract that has no guest. With --all, it fails only if no contract has one."
+		m.check = m.checkGuests
 	}
 	return cmd
+}
+
+func (m *powerCommand) stops() bool { return m.name == "stop" }
+
+// checkGuests returns an error if a named contract has no guest to start, or if --all selects no guest.
+func (m *powerCommand) checkGuests(_ context.Context, _ *client.Client, d *client.Deployment, contracts []string) error {
+	var errs []error
+	for _, name := range contracts {
+		if err := provision.CheckStartable(d, name); err != nil {
+			errs = append(errs, err)
+		}
+	}
+	if len(errs) == 0 || m.all && len(errs) < len(contracts) || m.dryRun == dryRunClient {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed: %w", errors.Join(errs...))
+}
+
+func (m *powerCommand) awaitAll(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
+	if !m.wait && !m.skipStopBackup {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
+	defer cancel()
+	var errs []error
+	for i := range d.Spec.Contracts {
+		contract := &d.Spec.Contracts[i]
+		if !slices.Contains(contracts, contract.Name) {
+			continue
+		}
+		if err := m.awaitContract(ctx, c, d, contract); err != nil {
+			errs = append(errs, fmt.Errorf("the change is saved for all selected contracts, but for contract %s, %w", contract.Name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (m *powerCommand) awaitContract(ctx context.Context, c *client.Client, d *client.Deployment, contract *v1alpha1.Contract) error {
+	request := requestOf(d, contract.Name)
+	switch absent := provision.CheckStartable(d, contract.Name); {
+	case absent != nil && (m.stops() || m.all), m.stops() && !d.HasGuest(contract.Name) && request.ComputeContract == "":
+		fmt.Fprintf(m.Err, "Warning: contract %s has no guest, so the change applies to its next guest\n", contract.Name)
+		return nil
+	case absent != nil:
+		return absent
+	case !d.HasGuest(contract.Name) && !m.stops():
+		err := c.AwaitGoal(ctx, d.Target, d.Meta.UID, client.Goal{Custom: func(now *client.Deployment) (bool, error) {
+			request = requestOf(now, contract.Name)
+			return request.ComputeContract != "" && !request.Superseded, provision.CheckStartable(now, contract.Name)
+		}})
+		if err != nil {
+			return fmt.Errorf("no guest was requested: see kubectl infra status %s (%w)", d.Arg(), err)
+		}
+	case request.ComputeContract == "":
+		return errors.New("this installation does not manage the guest, so it cannot wait for the result: use --wait=false")
+	}
+	return m.follow(ctx, c, d, request.ComputeContract, contract)
+}
+
+func requestOf(d *client.Deployment, contract string) v1alpha1.ContractRequest {
+	return find.First(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
+}
+
+// follow waits until a guest has the contract's power state, and until the services of a running project work.
+func (m *powerCommand) follow(ctx context.Context, c *client.Client, d *client.Deployment, computeContract string, contract *v1alpha1.Contract) (err error) {
+	if m.skipStopBackup {
+		err = provision.SkipStopBackup(ctx, c, computeContract)
+	}
+	if err == nil && m.wait {
+		warn := func(message string) { fmt.Fprintf(m.Err, "Warning: contract %s: %s\n", contract.Name, message) }
+		err = provision.AwaitPower(ctx, c, computeContract, contract.Power(), warn)
+	}
+	if err != nil {
+		return fmt.Errorf("the guest was not %s: %w", m.done, cmp.Or(client.EndedError(d, contract.Name), err))
+	}
+	if m.stops() || !d.IsProject() {
+		return nil
+	}
+	fmt.Fprintln(m.Err, "Waiting for the project's services")
+	return provision.AwaitServices(ctx, c, computeContract)
 }

@@ -9,5 +9,6 @@ import (
 
 // newRelease returns `kubectl infra release`.
 func newRelease(f *factory, s Streams) *cobra.Command {
-	return newContractCommand(f, s, verb{"release", "released", "Release contracts and their guests", provision.SetState(v1alpha1.ContractReleased)})
+	release := verb{"release", "released", "Release contracts and their guests", provision.SetState(v1alpha1.ContractReleased)}
+	return (&contractCommand{verb: release, Streams: s}).command(f)
 }

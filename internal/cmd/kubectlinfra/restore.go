@@ -82,14 +82,16 @@ func checkEmptyStart(ctx context.Context, c *client.Client, g client.DeclaredGue
 	return nil
 }
 
-// watchRestoredProject fails if the present images do not work with data that other images have written.
+// watchRestoredProject fails if the present images do not work with data that other images have written,
+// or if it cannot find that out.
 func watchRestoredProject(ctx context.Context, c *client.Client, g client.DeclaredGuest, o *client.DataOptions, args string) error {
 	err := projects.WatchRestore(ctx, connectWithSSH(c, io.Discard), g, o)
 	if failure, answered := errors.AsType[*rollout.RunnerError](err); answered && failure.Outcome == project.Failed {
 		return fmt.Errorf("the data is restored, but the present images do not work with it: %s\nTo return to the images of the backup, run: "+
 			"kubectl infra deploy %s --rollback", printable.Line(failure.Message), args)
 	} else if err != nil {
-		o.Warn(fmt.Sprintf("the data is restored, but the project's start was not watched (%s): see kubectl infra status %s", printable.Line(err.Error()), args))
+		return fmt.Errorf("the data is restored, but the project's start could not be watched, so it is unknown whether the project works: %s\n"+
+			"To find out, run: kubectl infra status %s", printable.Line(err.Error()), args)
 	}
 	return nil
 }

@@ -28,11 +28,11 @@ func newStage(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// awaitStaging waits until the controller has seen that contracts are staged. The change is already
-// saved, so a failed wait is only a warning. An interruption is an error, so that a script stops.
+// awaitStaging waits until the controller has seen that contracts are staged. A failed wait is an error,
+// because a request that follows could cancel the staging.
 func (f *factory) awaitStaging(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
 	stop := f.reportIfSlow("Waiting for the controller")
-	err := provision.AwaitStagingObserved(ctx, c, d, contracts)
+	err := provision.AwaitStateObserved(ctx, c, d, contracts)
 	stop()
 	switch {
 	case err == nil:
@@ -40,7 +40,6 @@ func (f *factory) awaitStaging(ctx context.Context, c *client.Client, d *client.
 	case ctx.Err() != nil:
 		return &exit{code: interrupted, err: errors.New("interrupted: the change is saved, but the controller may not have seen it yet; before a request, run the command again")}
 	default:
-		fmt.Fprintf(f.warnings, "Warning: %v; the change is saved, but a request can cancel the staging until the controller has seen it\n", err)
-		return nil
+		return fmt.Errorf("the change is saved, but a request can cancel it until the controller has seen it, so run the command again before a request: %w", err)
 	}
 }

@@ -2,9 +2,9 @@ package kubectlinfra
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -60,8 +60,8 @@ func TestAHoldEndsIfItsContractsAreStagedOneAtATime(t *testing.T) {
 	require.Len(t, w.get(t, "web").Status.Guests, 2)
 }
 
-// The change is saved before the wait begins, so only an interruption makes the command fail.
-func TestStageWarnsIfItCannotWaitForTheController(t *testing.T) {
+// A request that followed could cancel the staging, so a script must not continue.
+func TestStageFailsIfItCannotWaitForTheController(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
 	t.Cleanup(server.Close)
@@ -71,11 +71,9 @@ func TestStageWarnsIfItCannotWaitForTheController(t *testing.T) {
 	infra.Name = "web"
 	infra.Generation = 2
 	infra.Status.Contracts = []v1alpha1.ContractStatus{{Name: "vm", Phase: v1alpha1.ContractPhaseDeployed}}
-	var warnings strings.Builder
-	f := &factory{warnings: &warnings}
+	f := &factory{warnings: io.Discard}
 
-	require.NoError(t, f.awaitStaging(t.Context(), c, view.AsDeployment(infra), []string{"vm"}))
-	require.Regexp(t, "^Warning: .*ask your administrator.*a request can cancel the staging", warnings.String())
+	require.Regexp(t, "the change is saved.*ask your administrator", f.awaitStaging(t.Context(), c, view.AsDeployment(infra), []string{"vm"}))
 
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -94,5 +92,5 @@ func testDeletedAfterStaging(t *testing.T, p plugin) {
 	c, err := client.New(p.Config)
 	require.NoError(t, err)
 
-	require.NoError(t, provision.AwaitStagingObserved(t.Context(), c, view.AsDeployment(staged), []string{"vm"}))
+	require.NoError(t, provision.AwaitStateObserved(t.Context(), c, view.AsDeployment(staged), []string{"vm"}))
 }

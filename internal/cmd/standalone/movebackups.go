@@ -24,7 +24,7 @@ const repositoryDepth = 3
 
 // moveBackups copies the backups of an existing installation to the location of --backups. The function save writes the
 // new configuration. The source stays in use until the copy is complete, so the command can be repeated.
-func (s *setup) moveBackups(ctx context.Context, old *Config, save func() error) error {
+func (s *setup) moveBackups(ctx context.Context, old *Config, save func() error) (err error) {
 	if !s.hasUnit() && old.isRunning() {
 		return errStopFirst
 	}
@@ -51,7 +51,7 @@ func (s *setup) moveBackups(ctx context.Context, old *Config, save func() error)
 	if err != nil {
 		return fmt.Errorf("--backups: the service keeps its storage, because %w", err)
 	}
-	defer resume()
+	defer func() { err = errors.Join(err, resume()) }()
 	if err := save(); err != nil || sources[dir] == nil || !old.hasGuestBackups() {
 		return err
 	}
@@ -72,7 +72,7 @@ func sameFile(a, b string) bool {
 }
 
 // copyBackups copies most of the data while the service runs, and then pauses it for the rest. On success, the caller must resume it.
-func (s *setup) copyBackups(ctx context.Context, old *Config, sources map[string]storage.Backend) (resume func(), err error) {
+func (s *setup) copyBackups(ctx context.Context, old *Config, sources map[string]storage.Backend) (resume func() error, err error) {
 	jobs, err := s.addJobs(ctx, nil, sources)
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (s *setup) copyBackups(ctx context.Context, old *Config, sources map[string
 		return nil, err
 	}
 	if err = s.finishJobs(ctx, jobs, sources); err != nil {
-		resume()
+		err = errors.Join(err, resume())
 	}
 	return resume, err
 }
@@ -140,18 +140,19 @@ func (s *setup) finishJobs(ctx context.Context, jobs []copyJob, sources map[stri
 var errStopFirst = errors.New("the service is running: stop it first, so that --backups can move its backups; its guests keep running")
 
 // pauseService locks the data directory. If systemd runs the service, it stops it until resume is called.
-func (s *setup) pauseService(ctx context.Context, c *Config) (resume func(), _ error) {
-	ctx, start := context.WithoutCancel(ctx), func() {}
+func (s *setup) pauseService(ctx context.Context, c *Config) (resume func() error, _ error) {
+	ctx, start := context.WithoutCancel(ctx), func() error { return nil }
 	if c.isRunning() {
 		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // The end of an SSH session must not leave the service stopped.
-		start = func() {
-			if err := s.systemctl(ctx, "start"); err != nil {
-				s.line("Service", "Warning: it has not started again: %v", err)
-			}
+		start = func() error {
 			s.restarted = true
+			if err := s.systemctl(ctx, "start"); err != nil {
+				return fmt.Errorf("the service has not started again: %w; to start it, run: %s", err, s.serviceCommand("start"))
+			}
+			return nil
 		}
 		if err := s.systemctl(ctx, "stop"); err != nil { // After Ctrl-C, systemd still stops it.
-			start()
+			_ = start() // This fails too if systemd does not run the service.
 			return nil, errStopFirst
 		}
 		s.line("Service", "is stopped for the rest of the copy, and its guests keep running")
@@ -160,11 +161,10 @@ func (s *setup) pauseService(ctx context.Context, c *Config) (resume func(), _ e
 	if errors.Is(err, installation.ErrLocked) { // It runs outside systemd.
 		return nil, errStopFirst
 	} else if err != nil {
-		start()
-		return nil, err
+		return nil, errors.Join(err, start())
 	}
-	return func() {
+	return func() error {
 		_ = lock.Release() // The lock also ends with the process.
-		start()
+		return start()
 	}, nil
 }
