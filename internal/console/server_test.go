@@ -197,6 +197,26 @@ func TestFailedWrites(t *testing.T) {
 	p.fails(409, "nothing was changed", "/api/actions/stop", stop)
 }
 
+func TestStartWithoutAGuestIsRefused(t *testing.T) {
+	t.Parallel()
+	m := newMockAPI(t)
+	m.items.Store("web", infra("web", "Staged", ""))
+	m.start(t).fails(http.StatusUnprocessableEntity, "has no guest", "/api/actions/restart", ActionRequest{Key: "inf/web/guest", UID: "u"})
+	_, patched := m.patches.Load("web")
+	require.False(t, patched)
+}
+
+func TestRecoveryKeyThatWasNeverExportedIsAProblem(t *testing.T) {
+	t.Parallel()
+	m := newMockAPI(t)
+	m.items.Store("computecontracts", `{"metadata":{"name":"cc"},"spec":{"data":{"paths":["/srv"]},"backup":{}}}`)
+	m.items.Store("recoverykey", `{"neverExported":true}`)
+	p := m.start(t)
+	p.await("the problem", func() bool {
+		return slices.ContainsFunc(p.status.Problems, func(p Problem) bool { return p.Command == "kubectl infra recovery-key export" })
+	})
+}
+
 // Every message is hostile, and one name is unsafe. The commands must depend only on reasons and safe names.
 func TestProblems(t *testing.T) {
 	t.Parallel()
