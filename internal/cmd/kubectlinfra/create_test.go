@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
@@ -110,6 +111,18 @@ func testCreateWithoutController(t *testing.T, p plugin) {
 	require.Equal(t, interrupted, waiting.interrupt())
 	waiting.shows(t, "kubectl infra delete public")
 	require.NotNil(t, p.get(t, "public").Spec.Record)
+
+	// With --data, the guest has a script. The owner of this Infra has not yet chosen to publish one.
+	plain := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "plain"}, Spec: v1alpha1.InfraSpec{Contracts: contracts("a")}}
+	_, err := p.Client.SocialwebV1alpha1().Infras().Create(t.Context(), plain, metav1.CreateOptions{})
+	require.NoError(t, err)
+	p.refuses(t, "add --public", "create plain/db --data=/srv/db --wait=false")
+	for _, name := range []string{"plain", "published"} {
+		p.run(t, "create", name+"/db", "--data=/srv/db", "--public", "--wait=false")
+		spec := p.get(t, name).Spec
+		require.Equal(t, new(false), spec.Private, name)
+		require.NotNil(t, spec.Record, name)
+	}
 
 	p.run(t, "create", "timed", "--ttl=1h", "--wait=false")
 	p.fails(t, 1, "error: infra late already exists: choose another name, or first run kubectl infra delete late", "create", "late", "--ttl=1h")

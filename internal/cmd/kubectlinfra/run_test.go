@@ -90,7 +90,7 @@ func TestRun(t *testing.T) {
 		lifetime := func(name string) time.Duration {
 			run, err := p.Client.SocialwebV1alpha1().EphemeralInfras().Get(t.Context(), name, metav1.GetOptions{})
 			require.NoError(t, err)
-			return time.Duration(*run.Spec.TTLSeconds) * time.Second
+			return run.Status.ExpiresAt.Sub(run.CreationTimestamp.Time).Round(time.Minute)
 		}
 		limited, finishLimited := start("--ttl=1h")
 		open, finishOpen := start()
