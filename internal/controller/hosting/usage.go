@@ -53,7 +53,7 @@ func (r *Reconciler) reconcileUsage(ctx context.Context, k Key) (time.Time, erro
 	next := r.clock.Now().Add(usageInterval)
 	r.failures.Report(ctx, err, "Failed to measure the guests' disks", k)
 	if err != nil { // The status keeps the previous measurement.
-		return next, nil
+		return next, nil //nolint:nilerr // the next measurement is the retry
 	}
 	updated, changed := *d, false
 	updated.Status.Guests = slices.Clone(d.Status.Guests)

@@ -94,7 +94,7 @@ func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
 func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 	want, last := d.Contract.Spec.Power(), condition(d.status.Conditions, v1alpha1.ConditionPowerApplied)
 	required := compute.RequiredPower(d.Contract) != (v1alpha1.AwardPower{})
-	if last == nil && !required && (receipt == nil || receipt.Power == nil || market.ReadPower(receipt.Power) == want) {
+	if last == nil && !required && !showsOtherPower(receipt, want) {
 		return
 	}
 	unchanged := last != nil && last.ObservedGeneration == d.Contract.Generation && last.Reason != v1alpha1.ReasonBackingUp
@@ -123,6 +123,11 @@ func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 			d.requeueBy(d.Now.Add(pollInterval(&condition(d.status.Conditions, v1alpha1.ConditionPowerApplied).LastTransitionTime, d.Now) + outageWait))
 		}
 	}
+}
+
+// showsOtherPower reports whether the bidder has applied a power request that differs from the wanted one.
+func showsOtherPower(receipt *socialweb.MarketReceipt, want v1alpha1.AwardPower) bool {
+	return receipt != nil && receipt.Power != nil && market.ReadPower(receipt.Power) != want
 }
 
 // stoppedUncleanly reports whether the host has stopped the guest on request, but reports a difficulty.
