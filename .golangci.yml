@@ -265,6 +265,7 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the notifier is only a client of the API"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/controller/framework
+            - socialweb.computer/infra-apiserver/internal/market/recovery
             - socialweb.computer/infra-apiserver/internal/model
             - socialweb.computer/infra-apiserver/internal/problem
             - socialweb.computer/infra-apiserver/internal/util
