@@ -15,7 +15,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/model/providerinfo"
-	"socialweb.computer/infra-apiserver/internal/telemetry/errorlog"
+	"socialweb.computer/infra-apiserver/internal/util/errorlog"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 

@@ -3,18 +3,18 @@ package errorlog
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"sync"
 
 	"k8s.io/klog/v2"
 	"k8s.io/utils/lru"
-
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 const (
 	// maxCalls limits the memory. The error of a call that is forgotten is logged again.
 	maxCalls = 4096
-	// maxText limits the length of a logged error, in bytes.
+	// maxText limits the length of a logged error, in characters.
 	maxText = 2000
 )
 
@@ -38,7 +38,7 @@ func (l *Log) Report(ctx context.Context, err error, message string, subject any
 		l.last.Remove(key)
 		return
 	}
-	text := printable.Excerpt(err.Error(), maxText)
+	text := fmt.Sprintf("%.*s", maxText, strings.Join(strings.Fields(err.Error()), " ")) // the log quotes a single line
 	if last, _ := l.last.Get(key); last != text && ctx.Err() == nil {
 		l.last.Add(key, text)
 		klog.FromContext(ctx).WithCallDepth(1).Info(message, append([]any{"err", text}, keysAndValues...)...)
