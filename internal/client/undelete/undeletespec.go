@@ -58,8 +58,10 @@ func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpe
 		}
 		edited := view.AsDeployment(d.Object.DeepCopyObject())
 		spec := edited.Spec
-		if was.Record != nil || spec.Record == nil {
-			compute.MarkRestored(edited.Meta)
+		compute.MarkRestored(edited.Meta)
+		if was.Record == nil && spec.Record != nil && removeScripts(&contract) {
+			fmt.Fprintf(u.Messages, "Warning: contract %s returns without its scripts, because they were private, and %s is public. "+
+				"The guest has already run them, but the next guest needs them again\n", u.Contract, u.Target.Describe())
 		}
 		spec.Contracts = append(spec.Contracts, contract)
 		spec.Secrets = client.RestoreEntries(spec.Secrets, was.Secrets, func(e v1alpha1.ContractSecret) bool { return e.Contract == u.Contract })
@@ -82,4 +84,15 @@ func (u *undeletion) restoreContract(ctx context.Context, was *v1alpha1.InfraSpe
 		}
 		return err
 	})
+}
+
+// removeScripts reports whether the contract had any.
+func removeScripts(c *v1alpha1.Contract) bool {
+	had := c.UserData != ""
+	c.UserData = ""
+	if c.Data != nil {
+		had = had || c.Data.Prepare != ""
+		c.Data.Prepare = ""
+	}
+	return had
 }

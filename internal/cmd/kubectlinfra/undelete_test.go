@@ -106,6 +106,27 @@ func TestUndeleteReplacesAGuestOnlyOnRequest(t *testing.T) {
 	require.Equal(t, "No kept disks found.\n", w.do(t.Context(), "undelete").err)
 }
 
+// A script that the record had returns without a choice to publish. A private script stays out of the record.
+func TestUndeletePublishesOnlyWhatWasPublic(t *testing.T) {
+	w := newHostWorld(t)
+	const script = `[{"op":"add","path":"/spec/contracts/0/userData","value":"#!/bin/sh"}]`
+	award := w.deployWithFile("web", true, nil)
+	w.patchJSON(t, "web", script)
+	w.run(t, "delete", "web", "--yes")
+	w.create(t, "web")
+	w.run(t, "undelete", "web", "vm", "--award", award)
+	w.wantFile("web", "web", "vm")
+	require.Empty(t, w.get(t, "web").Spec.Contracts[0].UserData)
+
+	w.patchJSON(t, "web", script)
+	award = w.get(t, "web").Status.Guests[0].Award
+	w.patchJSON(t, "web", `[{"op":"remove","path":"/spec/private"},{"op":"remove","path":"/spec/contracts"}]`)
+	w.run(t, "undelete", "web", "vm", "--award", award)
+	web := w.get(t, "web")
+	require.Equal(t, "#!/bin/sh", web.Spec.Contracts[0].UserData)
+	require.Nil(t, web.Spec.Private)
+}
+
 func TestUndeleteAfterRefusalsAndLostStores(t *testing.T) {
 	w := newHostWorld(t)
 	award := w.deployWithFile("hidden", true, nil)
