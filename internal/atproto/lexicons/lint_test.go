@@ -116,7 +116,7 @@ func TestEveryReferenceResolves(t *testing.T) {
 			descend(sf.ID, def.Inner)
 		}
 	}
-	if refs != 29 {
-		t.Errorf("%d references were followed, want 29", refs)
+	if refs != 30 {
+		t.Errorf("%d references were followed, want 30", refs)
 	}
 }
