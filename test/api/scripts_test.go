@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model/annotation"
@@ -151,4 +152,20 @@ func TestScriptsWithoutADefaultRepository(t *testing.T) {
 	got := s.do(t, public)
 	require.Equal(t, http.StatusUnprocessableEntity, got.status, got.body)
 	require.Contains(t, got.failure.Message, "default AtprotoRepo")
+}
+
+// The second client-side apply of such a manifest sends only spec.record, because the object is already private.
+func TestApplyingAPrivateManifestAgainPublishesNothing(t *testing.T) {
+	t.Parallel()
+	a := onEmbedded(t)
+	e := newEnv(t, a)
+	binding := `"record":{"repoRef":{"name":"` + repoName + `"}}`
+	applied := func(spec, patch string) request {
+		manifest := encode(t, record{corev1.LastAppliedConfigAnnotation: deploymentJSON("Infra", "web", spec)})
+		return patchOf(infras+"/web", `{"metadata":{"annotations":`+manifest+`},"spec":{`+patch+`}}`)
+	}
+	e.must(t, creationOf("web", `"private":true,`+scriptContract))
+	e.refuses(t, applied(`"private":true,`+binding+","+scriptContract, binding), "omit either")
+	e.must(t, applied(binding+","+scriptContract, `"private":null,`+binding))
+	require.Contains(t, a.raw(t, "web"), "made-up")
 }

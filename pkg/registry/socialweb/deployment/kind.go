@@ -59,7 +59,7 @@ func common(resource, singular, short string, p parts) registry.Kind {
 			completeStates(spec, was)
 			completeSecretRefs(spec, was)
 			trackClaims(status, spec, was)
-			complete(ctx, spec, was, registry.IsManifest(obj))
+			complete(ctx, obj, was)
 		},
 		Canonicalize: func(obj runtime.Object) { delete(obj.(metav1.Object).GetAnnotations(), annotation.Restored) },
 		Created: func(sent, is runtime.Object) []string {

@@ -3,11 +3,16 @@ package deployment
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 
+	corev1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
 // completeNew sets spec.private of a new object. `record: null` makes the object private, and naming a
@@ -25,8 +30,9 @@ func completeNew(ctx context.Context, spec *socialweb.InfraSpec, restored bool) 
 // complete makes spec.record and spec.private consistent after an update. If the two fields
 // conflict, the changed field takes precedence. If a manifest omits both fields, they keep their
 // stored values. Validation rejects the contradictions that remain.
-func complete(ctx context.Context, spec, old *socialweb.InfraSpec, manifest bool) {
-	sent := requestFieldsFrom(ctx)
+func complete(ctx context.Context, obj runtime.Object, old *socialweb.InfraSpec) {
+	_, spec := SpecOf(obj)
+	sent, manifest := requestFieldsFrom(ctx), registry.IsManifest(obj)
 	if manifest {
 		keepDeletionPolicy(ctx, spec, old)
 		sent.private = spec.Private
@@ -37,7 +43,7 @@ func complete(ctx context.Context, spec, old *socialweb.InfraSpec, manifest bool
 			spec.Private = old.Private
 		}
 	case old.Record == nil:
-		if !ptr.Deref(sent.private, false) { // A patch that adds a binding still contains the old value of private.
+		if !ptr.Deref(sent.private, false) && !appliesPrivateRecord(obj) { // A patch that adds a binding still contains the old value of private.
 			spec.Private = new(false)
 		}
 	case ptr.Deref(spec.Private, false):
@@ -52,6 +58,19 @@ func complete(ctx context.Context, spec, old *socialweb.InfraSpec, manifest bool
 			spec.Private = cmp.Or(spec.Private, old.Private)
 		}
 	}
+}
+
+// appliesPrivateRecord reports whether the manifest of a client-side apply has both a record and `private: true`.
+// The patch of such an apply omits every value that the object already has.
+func appliesPrivateRecord(obj runtime.Object) bool {
+	var manifest struct {
+		Spec struct {
+			Private bool
+			Record  *struct{}
+		}
+	}
+	applied := obj.(metav1.Object).GetAnnotations()[corev1.LastAppliedConfigAnnotation]
+	return json.Unmarshal([]byte(applied), &manifest) == nil && manifest.Spec.Private && manifest.Spec.Record != nil
 }
 
 // unpublishedWarnings warns if a new object is private only because the workspace has no default
