@@ -119,3 +119,16 @@ func TestStoppedGuestDoesNotRunItsUserDataAgain(t *testing.T) {
 	data.Do((*transfer.Session).Unfence)
 	data.Expect("infra-guest status --wait >/dev/null; cat /root/data/runs", "run")
 }
+
+func TestALoginAloneCausesNoRestart(t *testing.T) {
+	t.Parallel()
+	g := testguest.Start(t, nil)
+	data := dialData(t, g)
+	data.ConfigurePrepared("#!/bin/sh\nmkdir -p /root/data\n")
+	login := g.OpenSSH(t, "root", nil).Command("ssh", "-tt", "guest", "touch /root/in; sleep 1000")
+	require.NoError(t, login.Start())
+	data.Await("ls /root/in || true", "/root/in")
+	data.Backup(lastBackups["a stop"])
+	require.Error(t, login.Wait())
+	data.Do((*transfer.Session).Unfence)
+}

@@ -60,6 +60,9 @@ type system struct {
 	// stopped is true while the services are stopped. onStop is optional, and runs when they stop.
 	stopped bool
 	onStop  func() error
+	// restarts is true if only a restart brings the stopped services back. restartErr makes it fail.
+	restarts   bool
+	restartErr error
 	// pauseErr makes each pause fail.
 	pauseErr error
 	// used is the part of diskSize that is not free.
@@ -91,7 +94,11 @@ func (s *system) Fenced() bool                  { return s.fence != "" }
 func (s *system) Unfence(context.Context) error { s.fence = ""; return nil }
 func (s *system) Kill(context.Context) error    { return errors.ErrUnsupported }
 
-func (s *system) StartPrograms(context.Context) (bool, error) { s.stopped = false; return false, nil }
+func (s *system) StartPrograms(context.Context) (bool, error) {
+	restarts := s.stopped && s.restarts
+	s.stopped = restarts && s.restartErr != nil
+	return restarts, s.restartErr
+}
 
 func (s *system) ProgramsStopped() bool { return s.stopped }
 

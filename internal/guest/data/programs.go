@@ -5,7 +5,6 @@ package data
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -40,14 +39,14 @@ func (thisGuest) StopPrograms(ctx context.Context) error {
 
 func (thisGuest) ProgramsStopped() bool { return exists(stoppedFile) }
 
-func (thisGuest) StartPrograms(ctx context.Context) (restarting bool, err error) {
-	if exists(endedFile) {
-		if err = restart(); err == nil {
-			return true, nil
-		}
-		err = fmt.Errorf("the guest's programs have exited, and its user data cannot run again: %w", err)
+func (thisGuest) StartPrograms(ctx context.Context) (restarts bool, _ error) {
+	if !exists(endedFile) {
+		return false, errors.Join(os.RemoveAll(stoppedFile), prepare.StartServices(ctx))
 	}
-	return false, errors.Join(err, os.RemoveAll(stoppedFile), prepare.StartServices(ctx))
+	if err := restart(); err != nil {
+		return true, errors.Join(err, prepare.StartServices(ctx)) // The units can serve until a later attempt succeeds.
+	}
+	return true, nil
 }
 
 func restart() error {

@@ -34,25 +34,36 @@ func (s *session) owesResume() bool {
 	return s.resumeOwed || s.System.ProgramsStopped() || exists(filepath.Join(s.State, resumeFile))
 }
 
-var errRestarting = wire.Failf(wire.Restarting, "the guest restarts and runs its user data again, because its programs have exited")
+var (
+	errRestarting   = wire.Failf(wire.Restarting, "the guest restarts and runs its user data again, because its programs have exited")
+	errNotRestarted = errors.New("the guest's programs have exited, and its user data cannot run again")
+)
 
 // resume starts the stopped programs if that is owed and the guest is not fenced, even if the session has ended.
-// If it returns errRestarting, the first session after the restart runs the hook.
+// A guest that restarts skips the hook, as a new guest does, because its user data starts the same programs.
 func (s *session) resume(ctx context.Context) error {
 	if !s.owesResume() || s.System.Fenced() {
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx)
-	restarting, err := s.System.StartPrograms(ctx)
-	if restarting {
+	restarts, err := s.System.StartPrograms(ctx)
+	if restarts && err != nil {
+		return fmt.Errorf("%w: %w", errNotRestarted, err)
+	}
+	if restarts {
+		s.settleResume()
 		return errRestarting
 	}
 	if err := errors.Join(err, s.runResumeHook(ctx)); err != nil {
 		return err
 	}
+	s.settleResume()
+	return nil
+}
+
+func (s *session) settleResume() {
 	s.resumeOwed = false
 	_ = os.Remove(filepath.Join(s.State, resumeFile)) // at worst, the hook runs again
-	return nil
 }
 
 func (s *session) runResumeHook(ctx context.Context) error {
@@ -85,7 +96,7 @@ func (s *session) unfence(ctx context.Context) error {
 	if err := s.System.Unfence(ctx); err != nil {
 		return err
 	}
-	if err := s.resume(ctx); errors.Is(err, errRestarting) {
+	if err := s.resume(ctx); errors.Is(err, errRestarting) || errors.Is(err, errNotRestarted) {
 		return err
 	}
 	return nil // a broken hook must not block an abort; each later backup tries it again and reports it

@@ -135,3 +135,23 @@ func TestProgramsStayStoppedBetweenLastBackups(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "final\n", string(calls))
 }
+
+// The hook and the user data would otherwise each start the service.
+func TestARestartTakesThePlaceOfTheResumeHook(t *testing.T) {
+	t.Parallel()
+	m, r := newMachine(t), newRepo(t)
+	m.write("/srv/file", nil)
+	m.program(data.ResumeHook, "touch resumed")
+	o := options("/srv")
+	o.Fence, m.restarts, m.restartErr = true, true, errors.New("the disk is full")
+	_, err := m.tryBackup(r, o)
+	require.NoError(t, err)
+	for range 2 {
+		m.session(func(s *transfer.Session) { require.ErrorContains(t, s.Unfence(t.Context()), "the disk is full") })
+	}
+
+	m.restartErr = nil
+	m.session(func(s *transfer.Session) { require.ErrorIs(t, s.Unfence(t.Context()), transfer.ErrRestarting) })
+	m.session(func(s *transfer.Session) { require.NoError(t, s.Unfence(t.Context())) })
+	require.NoFileExists(t, m.path("/resumed"))
+}

@@ -20,7 +20,8 @@ var unmanaged = regexp.MustCompile(`(?m):/(system\.slice/infra-guest\.service|us
 // Terminate sends SIGTERM to the user's programs, and waits for at most guest.ShutdownTimeout until they have exited.
 // Under systemd, it leaves the services to stopUnits, so that each stops in its own way and is not restarted.
 //
-// Terminate calls ending before it signals a program that systemd cannot start again.
+// Terminate calls ending before it signals a program that systemd cannot start again. A program with a terminal
+// does not count, because it belongs to a login, which no restart would bring back.
 func Terminate(ctx context.Context, ending func(), stopUnits func(context.Context) error) error {
 	s, err := findScope()
 	if err != nil {
@@ -38,7 +39,7 @@ func Terminate(ctx context.Context, ending func(), stopUnits func(context.Contex
 		isUserData := p.parent == s.agent && p.group == p.PID
 		return isUserData && !abandoned || s.systemd && !unmanaged.MatchString(procFile(p.PID, "cgroup"))
 	})
-	if len(targets) > 0 {
+	if slices.ContainsFunc(targets, func(p *process) bool { return !p.terminal }) {
 		ending()
 	}
 	for _, p := range targets {
