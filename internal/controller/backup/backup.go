@@ -24,6 +24,9 @@ import (
 // inspect updates the status of a guest that holds data from the repository. An Active guest that owns
 // the repository must run, but it can have a fence that the status lacks after a restore of the store.
 func (p *pass) inspect(ctx context.Context) error {
+	if err := p.continueAfterStop(ctx); err != nil {
+		return err
+	}
 	if err := p.open(ctx); err != nil {
 		return err
 	}
@@ -122,6 +125,9 @@ func (p *pass) backUpBeforeStop(ctx context.Context) error {
 // guest that was Fenced continues even if its backup fails, because a failing backup is a usual reason
 // to give up a move.
 func (p *pass) backUpAndContinue(ctx context.Context) (s repository.Snapshot, err error) {
+	if err := p.continueAfterStop(ctx); err != nil {
+		return s, err
+	}
 	wasFenced := p.data().FenceID != ""
 	var generation int64
 	if err = p.open(ctx); err == nil {
@@ -186,6 +192,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	}
 	var dropped []string
 	options.Required, dropped = p.requiredPaths()
+	p.memory.endedForStop = p.memory.endedForStop || options.Shutdown
 	if result, err = guest.Backup(ctx, w, options); err != nil {
 		if errors.Is(err, transfer.ErrRestarting) {
 			return s, result, p.awaitRestart(err)
@@ -234,17 +241,25 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		p.checkFrom(ctx)
 	}
 	p.reportBackup(s, result)
-	p.reportIgnoredExclude(ctx)
+	p.reportOldAgent(ctx, options)
 	return s, result, nil
 }
 
-// reportIgnoredExclude reports that a good backup also contains the excluded files, because the agent is too old.
-func (p *pass) reportIgnoredExclude(ctx context.Context) {
-	if len(p.c.Spec.Data.Exclude) == 0 || compute.Reason(p.c, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonBackedUp {
-		return
+// reportOldAgent reports the options of a good backup that the agent has ignored, because it is too old.
+func (p *pass) reportOldAgent(ctx context.Context, o transfer.BackupOptions) {
+	report := func(capability, consequence string) {
+		if compute.Reason(p.c, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonBackedUp {
+			return
+		}
+		if err := p.guest.Require(ctx, capability); errors.Is(err, client.ErrAgentTooOld) {
+			p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonAgentTooOld, consequence+": "+err.Error())
+		}
 	}
-	if err := p.guest.Require(ctx, guest.CapabilityExclude); errors.Is(err, client.ErrAgentTooOld) {
-		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonAgentTooOld, "backups continue, but ignore data.exclude: "+err.Error())
+	if o.Shutdown {
+		report(guest.CapabilityRestart, "only the disk has what the programs save when they exit")
+	}
+	if len(o.Exclude) > 0 {
+		report(guest.CapabilityExclude, "backups continue, but ignore data.exclude")
 	}
 }
 

@@ -100,6 +100,8 @@ type memory struct {
 	// progressAt is when the final backup of a release began or last stored data. unreachableAt is when
 	// its logins began to fail.
 	progressAt, unreachableAt time.Time
+	// endedForStop is true from a backup that ends the programs for a stop until the guest has continued.
+	endedForStop bool
 	// restartedAt is when the guest announced a restart. It is zero once the guest has continued.
 	restartedAt time.Time
 }

@@ -39,14 +39,19 @@ func (p *pass) fence(ctx context.Context) error {
 		return p.fenceDiscarded(ctx)
 	}
 	p.data().FinalBackupFailed = false
+	isSuccessor := slices.ContainsFunc(p.others(), func(other *v1alpha1.ComputeContract) bool { return other.Name == p.c.Spec.Backup.Predecessor })
+	if !isSuccessor && !compute.MayBeFenced(p.c) {
+		if err := p.requireRestart(ctx); err != nil {
+			return err
+		}
+	}
 	err := p.ensureFinalBackup(ctx)
 	if !isFailure(err) || ctx.Err() != nil {
 		return err
 	}
 	// The old guest of a move keeps serving while its backup fails. A guest that has a successor, or
 	// that failed as a successor, must stop in any case.
-	isPredecessor := func(other *v1alpha1.ComputeContract) bool { return other.Name == p.c.Spec.Backup.Predecessor }
-	if errors.Is(err, repository.ErrSuperseded) && p.data().FenceID != "" || slices.ContainsFunc(p.others(), isPredecessor) {
+	if errors.Is(err, repository.ErrSuperseded) && p.data().FenceID != "" || isSuccessor {
 		if err := p.stopProcesses(ctx); err != nil {
 			klog.FromContext(ctx).V(1).Info("Failed to fence the guest", "err", err)
 		}
@@ -188,7 +193,7 @@ func (p *pass) unfence(ctx context.Context) error {
 	if err := p.compareUserData(ctx, guest); err != nil {
 		return p.awaitRestart(err)
 	}
-	p.memory.restartedAt = time.Time{}
+	p.memory.restartedAt, p.memory.endedForStop = time.Time{}, false
 	if p.owns() || !p.abortsMove() {
 		p.data().FenceID = ""
 	}

@@ -58,3 +58,21 @@ func withdrawUserDataResult(c *v1alpha1.ComputeContract, now time.Time) {
 		Message: "the guest has restarted, and applies its user data again", ObservedGeneration: c.Generation, LastTransitionTime: metav1.NewTime(now),
 	})
 }
+
+// continueAfterStop starts the programs of a guest whose stop was canceled. It does not wait for the storage,
+// whose outage is a usual reason to cancel a stop.
+func (p *pass) continueAfterStop(ctx context.Context) error {
+	if !p.memory.endedForStop || stopping(p.c) || offline(p.c) != nil || p.c.Spec.DataRole != v1alpha1.DataActive || compute.MayBeFenced(p.c) {
+		return nil
+	}
+	return p.unfence(ctx)
+}
+
+// requireRestart keeps a move from ending the programs of a guest that could not start them again after an abort.
+func (p *pass) requireRestart(ctx context.Context) error {
+	g, err := p.login(ctx)
+	if err != nil {
+		return err
+	}
+	return g.Require(ctx, guest.CapabilityRestart)
+}

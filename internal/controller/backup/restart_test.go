@@ -1,12 +1,15 @@
 package backup
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -57,4 +60,43 @@ func TestRestartAfterAnAbortIsAFailureOnlyIfItLasts(t *testing.T) {
 	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
 	w.want("a", v1alpha1.ConditionConfigured, v1alpha1.ReasonUserDataRuns)
 	w.equal("runs, restarts, counts as fenced", []any{a.Running(), a.Restarts, compute.MayBeFenced(w.get("a"))}, []any{true, 1, false})
+}
+
+func TestStartCancelsAStopWhileTheStorageIsDown(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "first")
+	a.Unmanaged, a.Files[dataPath] = true, "last"
+	w.files.SetFault(func(teststorage.Op, string) error {
+		if a.ProgramsEnded || a.Restarts > 0 {
+			return errors.New("the storage is down")
+		}
+		return nil
+	})
+	w.change("a", power(v1alpha1.PowerStopped), condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonBackingUp))
+	w.equal("ended", a.ProgramsEnded, true)
+	w.change("a", power(v1alpha1.PowerRunning), condition(v1alpha1.ConditionPowerApplied, metav1.ConditionTrue, v1alpha1.ReasonPowerApplied))
+	w.wait(restartInterval)
+	w.equal("runs, restarts", []any{a.Running(), a.Restarts}, []any{true, 1})
+}
+
+func TestAMoveEndsNoProgramsThatAnAbortCouldNotStart(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "first")
+	a.Unmanaged = true
+	w.fail("a", "Require", client.ErrAgentTooOld)
+	w.change("a", role(v1alpha1.DataFenced))
+	w.want("a", backedUp, v1alpha1.ReasonAgentTooOld)
+	w.equal("runs", a.Running(), true)
+
+	w.fail("a", "Require", nil)
+	w.wait(time.Hour)
+	w.want("a", backedUp, v1alpha1.ReasonFenced)
+}
+
+func TestAStopReportsAnAgentThatEndsNoPrograms(t *testing.T) {
+	w := newWorld(t)
+	w.serve("a", "first")
+	w.fail("a", "Require", client.ErrAgentTooOld)
+	w.change("a", power(v1alpha1.PowerStopped), condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonBackingUp))
+	w.want("a", backedUp, v1alpha1.ReasonAgentTooOld, "when they exit")
 }
