@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -233,6 +234,9 @@ func warnReverted(o *client.DataOptions, fields []string) {
 // abortOf describes an aborted move. The second argument is the state before the abort.
 func abortOf(p, before *client.GuestPair) (client.Progress, error) {
 	old := p.Current
+	failed := func(c *v1alpha1.ComputeContract) *metav1.Condition {
+		return compute.Condition(c, v1alpha1.ConditionConfigured, metav1.ConditionFalse)
+	}
 	switch d := p.Deployment; {
 	case !p.Running() || old.UID != before.Current.UID:
 		return client.Progress{}, fmt.Errorf("the old guest ended before the move was aborted: see kubectl infra tree %s", d.Arg())
@@ -246,6 +250,9 @@ func abortOf(p, before *client.GuestPair) (client.Progress, error) {
 		return withOutage(p, client.Progress{Step: "Stopping the new guest"}), nil
 	case compute.RepeatsUserData(old):
 		return client.Progress{Step: "Applying the user data"}, nil
+	case failed(old) != nil && failed(before.Current) == nil:
+		return client.Progress{}, fmt.Errorf("the old guest continues, but its user data failed when it ran again: %s: see kubectl infra logs %s",
+			printable.Line(failed(old).Message), p.Args())
 	case compute.Data(old).FinalBackup == "" && !compute.MayBeFenced(old):
 		return client.Progress{Ready: true}, nil
 	}

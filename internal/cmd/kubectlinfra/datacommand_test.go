@@ -274,6 +274,16 @@ func testAbortMove(t *testing.T, p plugin) {
 	require.Equal(t, before, g.contract(t))
 	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = nil })
 	b.shows(t, "contract/db move aborted\n")
+
+	// The old guest runs its user data again, which fails this time.
+	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = next })
+	b = p.background(t, "move", g.name, "--abort")
+	b.shows(t, "Stopping the new guest")
+	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
+		s.Conditions = condition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, "exit code 125")
+	})
+	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = nil })
+	b.shows(t, "failed when it ran again: exit code 125")
 }
 
 // Each command is invalid for the guest. It must name the remedy, and must not change the contract.
