@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-const localAddressWarning = "the service sees the guest's own address instead of each client's, so it must not trust that address, or ban it; " +
+const localAddressWarning = "the service sees an address of its own guest instead of each client's, so it must not trust that address, or ban it; " +
 	"for OpenSSH 9.8 or later, set PerSourcePenalties no"
 
 // checkTCPFlags checks --tcp and --listen, and the flags that depend on them.
