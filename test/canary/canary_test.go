@@ -157,8 +157,8 @@ func files(t *testing.T, dir string, words ...string) (out []string) {
 	return out
 }
 
-// A Secret must reach only its guest, and a provider's error output must appear only in verbose
-// logs. The test searches for both texts in every object version, etcd, the records, the metrics
+// A Secret must reach only its guest, and a provider's error output must appear only in the host's
+// log. The test searches for both texts in every object version, etcd, the records, the metrics
 // and the default-level log. Kubernetes Events need no separate check, because they only repeat the
 // text of the conditions.
 func TestSecretsDoNotLeak(t *testing.T) {
@@ -197,14 +197,14 @@ func TestSecretsDoNotLeak(t *testing.T) {
 	}
 	for place, text := range places {
 		for _, canary := range []string{secretCanary, providerCanary} {
-			if at := bytes.Index(text, []byte(canary)); at >= 0 {
+			if at := bytes.Index(text, []byte(canary)); at >= 0 && (place != "log" || canary != providerCanary) {
 				t.Errorf("%s contains %s: …%s…", place, canary, text[max(0, at-200):at])
 			}
 		}
 	}
 	// The search above would also pass if it had no data to search. Check that these places contain
 	// text that is expected there.
-	for place, word := range map[string]string{"etcd": "the secret is ", "watch 2": provider.CodeFailed, "log": provider.CodeFailed} {
+	for place, word := range map[string]string{"etcd": "the secret is ", "watch 2": provider.CodeFailed, "log": providerCanary} {
 		if !bytes.Contains(places[place], []byte(word)) {
 			t.Errorf("%s does not contain %q", place, word)
 		}

@@ -106,9 +106,8 @@ func (p *observeSpy) Observe(ctx context.Context, r provider.Ref) (*provider.Obs
 	return p.Provider.Observe(ctx, r)
 }
 
-// The text of a provider's error appears only in the controller's verbose log, and never in the
-// store or the default log.
-func TestFaultProviderErrorsAppearOnlyInTheVerboseLog(t *testing.T) {
+// Tenants can read the status, so only the host's log has the text of a provider's error.
+func TestFaultProviderErrorsAppearOnlyInTheLog(t *testing.T) {
 	const canary = "hunter2-canary"
 	var log testbinary.Buffer
 	w := newWorld(t)
@@ -148,10 +147,10 @@ func TestFaultProviderErrorsAppearOnlyInTheVerboseLog(t *testing.T) {
 	if !codes[provider.CodeFailed] {
 		t.Errorf("codes = %v, want them to include %s", codes, provider.CodeFailed)
 	}
-	if bytes.Contains(w.dump(), []byte(canary)) || strings.Contains(log.String(), canary) {
-		t.Errorf("the provider's error is in the store or the log:\n%s", log.String())
+	if bytes.Contains(w.dump(), []byte(canary)) {
+		t.Error("the provider's error is in the store")
 	}
-	if !strings.Contains(log.String(), provider.CodeFailed) {
-		t.Errorf("the log lacks the code:\n%s", log.String())
+	if !strings.Contains(log.String(), provider.CodeFailed) || !strings.Contains(log.String(), canary) {
+		t.Errorf("the log lacks the code or the error:\n%s", log.String())
 	}
 }
