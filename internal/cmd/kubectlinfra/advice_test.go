@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -53,6 +54,7 @@ func TestAdoptionWarnsAboutData(t *testing.T) {
 	w.lose("computecontracts")
 	w.observe(t, "web", func(s *v1alpha1.InfraStatus) { s.Requests, s.Contracts, s.Guests = nil, nil, nil })
 	w.change(t, "web", func(o *v1alpha1.Infra) {
+		compute.MarkRestored(&o.ObjectMeta) // A record has data, but no entry in spec.backups.
 		o.Spec.ReplaceUnreachableAfterSeconds = new(int32(3600))
 		o.Spec.Contracts[0].Replace, o.Spec.Contracts[0].Data = v1alpha1.ReplaceOnChange, &v1alpha1.ContractData{Paths: []string{"/srv"}}
 	})

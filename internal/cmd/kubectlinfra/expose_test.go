@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -125,6 +126,7 @@ func testRouteProblems(t *testing.T, p plugin) {
 	p.change(t, "broken", func(o *v1alpha1.Infra) { o.Spec.Contracts[0].Ports = []v1alpha1.ContractPort{{Name: "web", Port: 80}} })
 	p.behindGateway(t, "twin", "https://*")
 	p.change(t, "twin", func(o *v1alpha1.Infra) {
+		compute.MarkRestored(&o.ObjectMeta)
 		o.Spec.Routes = []v1alpha1.Route{{Host: "broken.example", Contract: "gone", Port: 80}}
 	})
 	list := p.run(t, "expose")

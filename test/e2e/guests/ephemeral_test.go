@@ -90,7 +90,7 @@ func TestGuestsEndOnlyOnRequest(t *testing.T) {
 	record["ttlSeconds"] = 3600
 	plane.Account(t, requesterAccount).Put(t, harness.EphemeralInfraCollection, job.Name, record)
 
-	ed, plain := editor(t), plane.Infra(t, requested("web")).Name
+	ed, plain := editor(t), plane.Infra(t, requested("web"))
 	ed.Run(t, "wait", "infra/"+plain, "--for=condition=Ready", "--timeout=2m")
 	ed.Run(t, "infra", "exec", plain, "--", "sh", "-c", "echo mine >kept; setsid sh -c 'sleep 1; poweroff' >/dev/null 2>&1 </dev/null &")
 	ed.Run(t, "wait", "infra/"+plain, "--for=condition=GuestStopped", "--timeout=2m")
