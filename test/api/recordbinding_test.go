@@ -78,14 +78,7 @@ func TestDeclaredPrivate(t *testing.T) {
 		}
 		e.must(t, request{method: http.MethodPatch, path: infras + "/b", kind: mergePatch, body: `{"spec":{"private":true}}`})
 		private("b")
-		for body, want := range map[string]string{
-			`{"spec":{"private":false}}`: "spec.record.repoRef", `{"spec":{"private":true,"record":{"repoRef":{"name":"main"}}}}`: "omit either",
-		} {
-			got := e.do(t, request{method: http.MethodPatch, path: infras + "/b?dryRun=All", kind: mergePatch, body: body})
-			if got.status != http.StatusUnprocessableEntity || !strings.Contains(got.body, want) {
-				t.Errorf("%s: got %d %s, want 422 containing %q", body, got.status, got.body, want)
-			}
-		}
+		e.refuses(t, patchOf(infras+"/b", `{"spec":{"private":true,"record":{"repoRef":{"name":"main"}}}}`), "omit either")
 	})
 }
 

@@ -79,8 +79,11 @@ func TestAScriptIsPublishedOnlyByChoice(t *testing.T) {
 				require.Nil(t, written)
 			}
 			e.must(t, write(shown, `"private":true,`+scriptContract))
+			e.must(t, dryRun(write(shown, `"private":false,`+scriptContract)))
 			written, _ := a.get(t, shown)
 			require.Nil(t, written)
+			e.must(t, write(shown, `"private":false,`+scriptContract)) // A rollback publishes it again.
+			require.Contains(t, a.raw(t, shown), "made-up")
 		})
 	}
 
@@ -95,6 +98,7 @@ func TestAScriptIsPublishedOnlyByChoice(t *testing.T) {
 			e.must(t, patch(name, scriptContract))
 			require.Contains(t, a.raw(t, name), "made-up")
 		}
+		e.refuses(t, patch("chosen", `"record":null,"private":false`), "omit spec.private")
 		e.must(t, patch("chosen", `"record":null`))
 		require.Equal(t, new(true), e.infra(t, "chosen").Spec.Private)
 
@@ -152,6 +156,7 @@ func TestScriptsWithoutADefaultRepository(t *testing.T) {
 	got := s.do(t, public)
 	require.Equal(t, http.StatusUnprocessableEntity, got.status, got.body)
 	require.Contains(t, got.failure.Message, "default AtprotoRepo")
+	require.Contains(t, s.do(t, patchOf(infras+"/unstated", `{"spec":{"private":false}}`)).failure.Message, "default AtprotoRepo")
 }
 
 // The second client-side apply of such a manifest sends only spec.record, because the object is already private.

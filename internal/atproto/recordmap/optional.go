@@ -52,11 +52,11 @@ type Pruner interface {
 	Prune(obj runtime.Object, remainder map[string]any) bool
 }
 
-// Chooser is a Mapper whose users choose what they publish. It decides about a new object that names
+// Chooser is a Mapper whose users choose what they publish. It decides about an object that names
 // no repository, and is not private.
 type Chooser interface {
 	// CheckDefault returns an API error if obj must not be published in the default repository.
 	CheckDefault(obj runtime.Object) error
-	// RequiresRecord reports whether obj must not be created if there is no default repository.
+	// RequiresRecord reports whether the user has asked for a record.
 	RequiresRecord(obj runtime.Object) bool
 }

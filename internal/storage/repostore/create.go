@@ -216,22 +216,26 @@ func (s *Store) bind(ctx context.Context, ref objectdb.Ref, obj runtime.Object) 
 	return m, uri, true, nil
 }
 
-// defaultFor returns the repository of a new object that names none. The mount is nil if the object
+// defaultFor returns the repository of an object that names none. The mount is nil if the object
 // gets no record.
 func (s *Store) defaultFor(ref objectdb.Ref, obj runtime.Object) (*mount, error) {
-	chooser, chooses := s.mapper.(mapping.Chooser)
 	m := s.hub.defaultMount(ref.Workspace)
-	if m != nil && chooses {
+	if m == nil {
+		err := s.hub.noDefault(ref.Workspace)
+		if err == nil && s.requiresRecord(obj) {
+			err = fmt.Errorf("%w: spec.private is false, but there is no default AtprotoRepo: create one, or name another one in spec.record", ErrNoSuchRepo)
+		}
+		return nil, err
+	}
+	if chooser, ok := s.mapper.(mapping.Chooser); ok {
 		return m, chooser.CheckDefault(obj)
 	}
-	if m != nil {
-		return m, nil
-	}
-	err := s.hub.noDefault(ref.Workspace)
-	if err == nil && chooses && chooser.RequiresRecord(obj) {
-		err = fmt.Errorf("%w: spec.private is false, but there is no default AtprotoRepo: create one, or name another one in spec.record", ErrNoSuchRepo)
-	}
-	return nil, err
+	return m, nil
+}
+
+func (s *Store) requiresRecord(obj runtime.Object) bool {
+	chooser, ok := s.mapper.(mapping.Chooser)
+	return ok && chooser.RequiresRecord(obj)
 }
 
 // writable returns an error unless the repository's access allows public writes.

@@ -70,7 +70,7 @@ func (s *Store) foreseeUpdate(ctx context.Context, ref objectdb.Ref, sn objectdb
 	case sn.Stamp.Held && was == is && accessor.GetAnnotations()[annotationResume] == resumeAccept:
 		pull = true
 		m, uri, err = s.mountFor(ref.Workspace, sn.Stamp.URI)
-	case !sn.Stamp.Bound() && is.RepoName != "" && was != is:
+	case s.binds(sn, obj):
 		m, uri, pull, err = s.bind(ctx, ref, obj)
 	}
 	if err != nil || !pull {
@@ -148,7 +148,7 @@ func (s *Store) dryRunUpdate(ctx context.Context, ref objectdb.Ref, obj runtime.
 	}
 	was, is := s.mapper.Binding(sn.Obj), s.mapper.Binding(obj)
 	if !sn.Stamp.Bound() {
-		if is.RepoName == "" || was == is {
+		if !s.binds(sn, obj) {
 			return nil
 		}
 		return s.dryRunBinding(ctx, ref, obj)

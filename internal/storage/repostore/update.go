@@ -221,7 +221,7 @@ func (u *update) dispatch(ctx context.Context, sn objectdb.Snapshot, obj runtime
 		return u.hide(ctx, sn, obj)
 	case sn.Stamp.Bound() && is.RepoName == "":
 		return u.unbind(ctx, sn, obj)
-	case !sn.Stamp.Bound() && is.RepoName != "" && was != is:
+	case u.binds(sn, obj):
 		return u.rebind(ctx, sn, obj)
 	case was.RepoName != is.RepoName || was.URI != is.URI:
 		return finished, fmt.Errorf("%w: repoRef and uri can't change; remove spec.record first, then bind again", ErrBinding)
@@ -344,6 +344,12 @@ func (u *update) unbind(ctx context.Context, sn objectdb.Snapshot, obj runtime.O
 		warning.AddWarning(ctx, "", fmt.Sprintf("the record %s stays in its repository, and is public", uri))
 	}
 	return done, err
+}
+
+// binds reports whether an update gives a private object a record, in the default repository if it names none.
+func (s *Store) binds(sn objectdb.Snapshot, obj runtime.Object) bool {
+	was, is := s.mapper.Binding(sn.Obj), s.mapper.Binding(obj)
+	return !sn.Stamp.Bound() && was != is && (is.RepoName != "" || s.requiresRecord(obj))
 }
 
 // rebind binds a private object to a record. If the binding has a URI, the object follows the

@@ -58,9 +58,9 @@ func validatePrivate(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 	switch {
 	case spec.Private == nil:
 	case *spec.Private && spec.Record != nil:
-		return field.ErrorList{field.Invalid(path, true, "the object has a record: omit either spec.private or spec.record")}
-	case !*spec.Private && old != nil && spec.Record == nil:
-		return field.ErrorList{field.Invalid(path, false, "publishing the object requires a repository: set spec.record.repoRef")}
+		return field.ErrorList{field.Invalid(path, true, "contradicts spec.record: omit either spec.record, to keep the object private, or spec.private")}
+	case !*spec.Private && old != nil && old.Record != nil && spec.Record == nil:
+		return field.ErrorList{field.Invalid(path, false, "contradicts the removal of spec.record: keep that field to keep the object public, or omit spec.private")}
 	}
 	return nil
 }
