@@ -101,10 +101,10 @@ func changedStorage(now, was *deployment) (warnings []string) {
 // renamedContracts warns if a new contract starts without the backups of a contract that the write removes.
 // Validation refuses that while the removed contract has a guest.
 func renamedContracts(now, was *deployment) (warnings []string) {
-	for _, r := range validation.Renames(now.spec, was.spec) {
+	for _, r := range validation.Renames(now.spec, was.spec, was.status) {
 		c := &now.spec.Contracts[r.To]
 		data := find.First(was.status.Data, func(d socialweb.ContractDataStatus) bool { return d.Contract == r.From })
-		if c.Data.From == "" && len(data.Backups) > 0 {
+		if !r.Running && c.Data.From == "" && len(data.Backups) > 0 {
 			warnings = append(warnings, fmt.Sprintf("spec.contracts: backups belong to a contract's name, so %q starts without the data of %q: "+
 				"to restore its backup from %s, run: kubectl infra restore %s %[1]s --from %[5]s@%.8[6]s", c.Name, r.From,
 				data.Backups[0].Time.UTC().Format(time.RFC3339), now.Name, v1alpha1.BackupRepository(now.Name, r.From), data.Backups[0].ID))

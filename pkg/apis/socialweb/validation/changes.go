@@ -62,7 +62,7 @@ func ValidatePublication(spec, old *socialweb.InfraSpec) field.ErrorList {
 			continue
 		}
 		return field.ErrorList{field.Forbidden(s.path, content+" would be published in a record, where anyone can read and copy it: "+
-			"add `private: true` to the spec to keep the object out of the repository, or `private: false` to publish it")}
+			"add `private: true` to the spec, in place of any `record`, to keep the object out of the repository, or add `private: false` to publish it")}
 	}
 	return nil
 }
@@ -136,11 +136,18 @@ type Rename struct {
 	From string
 	// To is the index of the new contract.
 	To int
+	// Running is true if only the removed contract has a guest. In the rollback of a rename, both can have one.
+	Running bool
 }
 
 // Renames returns the contracts that a write seems to rename. Backups belong to a contract's name, so the
 // new contract does not get the data of the old one by itself.
-func Renames(spec, old *socialweb.InfraSpec) (renames []Rename) {
+func Renames(spec, old *socialweb.InfraSpec, status *socialweb.InfraStatus) (renames []Rename) {
+	hasGuest := func(contract string) bool {
+		return slices.ContainsFunc(status.Contracts, func(s socialweb.ContractStatus) bool {
+			return s.Name == contract && (s.Phase == socialweb.ContractPhaseDeployed || s.Phase == socialweb.ContractPhaseReleasing)
+		})
+	}
 	for _, was := range old.Contracts {
 		if was.Data == nil || contractNamed(spec, was.Name) != nil {
 			continue
@@ -148,7 +155,7 @@ func Renames(spec, old *socialweb.InfraSpec) (renames []Rename) {
 		paths := sets.New(was.Data.Paths...)
 		for i, c := range spec.Contracts {
 			if c.Data != nil && paths.HasAny(c.Data.Paths...) && contractNamed(old, c.Name) == nil {
-				renames = append(renames, Rename{From: was.Name, To: i})
+				renames = append(renames, Rename{From: was.Name, To: i, Running: hasGuest(was.Name) && !hasGuest(c.Name)})
 			}
 		}
 	}
@@ -156,19 +163,14 @@ func Renames(spec, old *socialweb.InfraSpec) (renames []Rename) {
 }
 
 // ValidateRenames rejects a rename while the old contract has a guest, whose last writes are in no backup yet.
-// It accepts the rollback of a rename while the first guest is still being released.
 func ValidateRenames(infra, old *socialweb.Infra) (errs field.ErrorList) {
-	hasGuest := func(contract string) bool {
-		return slices.ContainsFunc(old.Status.Contracts, func(s socialweb.ContractStatus) bool {
-			return s.Name == contract && (s.Phase == socialweb.ContractPhaseDeployed || s.Phase == socialweb.ContractPhaseReleasing)
-		})
-	}
-	for _, r := range Renames(&infra.Spec, &old.Spec) {
-		if c := &infra.Spec.Contracts[r.To]; hasGuest(r.From) && !hasGuest(c.Name) && c.Data.From != v1alpha1.FromNone {
+	for _, r := range Renames(&infra.Spec, &old.Spec, &old.Status) {
+		if c := &infra.Spec.Contracts[r.To]; r.Running && c.Data.From != v1alpha1.FromNone {
 			errs = append(errs, field.Invalid(field.NewPath("spec", "contracts").Index(r.To).Child("name"), c.Name, fmt.Sprintf(
-				"backups belong to a contract's name, so the guest of %[2]q would end, and the new contract would lack its data: "+
-					"run `kubectl infra release %[1]s %[2]s` first, find its final backup with `kubectl infra backups %[1]s %[2]s`, "+
-					"and set data.from to %[3]s@ID; to start without data, set data.from to none", infra.Name, r.From, v1alpha1.BackupRepository(infra.Name, r.From))))
+				"backups belong to a contract's name, so the guest of %[2]q would end, and the new contract would lack its last writes: first run "+
+					"`kubectl infra release %[1]s %[2]s && kubectl infra wait %[1]s --for=contract/%[2]s=Released && kubectl infra backups %[1]s %[2]s`, "+
+					"and then name the final backup in data.from, as %[3]s@ID; to start without data, set data.from to none",
+				infra.Name, r.From, v1alpha1.BackupRepository(infra.Name, r.From))))
 		}
 	}
 	return errs
