@@ -84,8 +84,10 @@ func TestRestoredObjectsRentNoSecondGuest(t *testing.T) {
 	require.Equal(t, "Restored Restored Restored Restored Restored",
 		k.Run(t, "get", "cc", "alone", "einfra-private-job-front", "infra-job-front", "infra-private-front", "infra-web-front", "-o", "jsonpath={.items[*]"+reasonOf(v1alpha1.ConditionDiverged)+"}"))
 	require.Contains(t, k.Fails(t, "", "patch", "cc", "alone", "--subresource=status", "--type=merge", "-p", status), "the contract is finished")
-	require.Contains(t, k.Do(t, web, "create", "-f", "-").Err, "hides any record of the same name")
-	require.Contains(t, k.Do(t, job, "apply", "--server-side", "-f", "-").Err, "hides any record of the same name")
+	require.Contains(t, k.Fails(t, web, "create", "-f", "-"), "there is no default AtprotoRepo")
+	withoutChoice := strings.NewReplacer(`"private": false, `, "").Replace
+	require.Contains(t, k.Do(t, withoutChoice(web), "create", "-f", "-").Err, "hides any record of the same name")
+	require.Contains(t, k.Do(t, withoutChoice(job), "apply", "--server-side", "-f", "-").Err, "hides any record of the same name")
 	k.create(repo...)
 	k.Await("infras", ".items[*]"+reasonOf(v1alpha1.ConditionOnHold), "UnknownGuest UnknownGuest UnknownGuest")
 	k.Await("einf/private-job", ".status.contracts[0].phase", "Released")
