@@ -100,10 +100,17 @@ func TestRenamedContractCanKeepItsData(t *testing.T) {
 	w.createNotes("web", "", "")
 	w.backUp("web", w.awaitGuest("web", guest{}))
 	w.note("web", "last")
-	warnings := w.Do(t, strings.ReplaceAll(w.manifest("web", startNotes, "/srv/notes", "", ""), `"front"`, `"back"`), "apply", "-f", "-").Err
-	command := regexp.MustCompile(`to keep it, run: (.*)`).FindStringSubmatch(warnings)
-	require.NotNil(t, command, warnings)
-	w.Shell(command[1])
-	require.Equal(t, "started\nlast\n", w.Shell("kubectl infra ssh web back -- cat /srv/notes/log"))
+	renamed := func(dataFields string) string {
+		return strings.ReplaceAll(w.manifest("web", startNotes, "/srv/notes", dataFields, ""), `"front"`, `"back"`)
+	}
+	refusal := w.Fails(t, renamed(""), "apply", "-f", "-")
+	command := regexp.MustCompile("first run `(.*?)`").FindStringSubmatch(refusal)
+	require.NotNil(t, command, refusal)
+	list := w.Shell(command[1])
+	final := regexp.MustCompile(`(?m)^([0-9a-f]{8}) .*Final`).FindStringSubmatch(list)
+	require.NotNil(t, final, list)
+	w.RunIn(t, renamed(`"from": "web/front@`+final[1]+`",`), "apply", "-f", "-")
+	w.Shell("kubectl infra wait web --for=contract/back=Deployed --timeout=2m && kubectl wait infra/web --for=condition=ContractsConfigured --timeout=2m")
+	require.Equal(t, "started\nlast\nstarted\n", w.Shell("kubectl infra ssh web back -- cat /srv/notes/log"))
 	w.Shell("kubectl infra status")
 }
