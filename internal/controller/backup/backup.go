@@ -155,6 +155,7 @@ func (p *pass) backUpAndContinue(ctx context.Context) (s repository.Snapshot, er
 		if manualToken(p.c) != "" || claimToken(p.c) != "" || p.task == taskBackupBeforeStop {
 			kind = repository.Manual
 		}
+		p.memory.endedForStop = p.memory.endedForStop || stopping(p.c)
 		s, result, err = p.transfer(ctx, kind, generation)
 	}
 	if err != nil {
@@ -192,7 +193,6 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	}
 	var dropped []string
 	options.Required, dropped = p.requiredPaths()
-	p.memory.endedForStop = p.memory.endedForStop || options.Shutdown
 	if result, err = guest.Backup(ctx, w, options); err != nil {
 		if errors.Is(err, transfer.ErrRestarting) {
 			return s, result, p.awaitRestart(err)

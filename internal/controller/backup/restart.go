@@ -62,7 +62,8 @@ func withdrawUserDataResult(c *v1alpha1.ComputeContract, now time.Time) {
 // continueAfterStop starts the programs of a guest whose stop was canceled. It does not wait for the storage,
 // whose outage is a usual reason to cancel a stop.
 func (p *pass) continueAfterStop(ctx context.Context) error {
-	if !p.memory.endedForStop || stopping(p.c) || offline(p.c) != nil || p.c.Spec.DataRole != v1alpha1.DataActive || compute.MayBeFenced(p.c) {
+	canceled := p.memory.endedForStop && !stopping(p.c) && offline(p.c) == nil
+	if !canceled || p.c.Spec.DataRole != v1alpha1.DataActive || compute.MayBeFenced(p.c) {
 		return nil
 	}
 	return p.unfence(ctx)
