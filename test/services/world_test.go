@@ -71,6 +71,7 @@ func newWorld(t testing.TB, r recipe, provider string) *world {
 	w.StartServer()
 	w.StartController(w.controllerFlags...)
 	w.connectAPI(t)
+	w.Run(t, "infra", "recovery-key", "export") // A key that nobody has saved is a problem.
 	return w
 }
 
@@ -90,7 +91,6 @@ func (w *world) connectAPI(t testing.TB) {
 // start applies a recipe, changes its setting by hand, and starts the client.
 func start(t testing.TB, r recipe, provider string) *world {
 	w := newWorld(t, r, provider)
-	w.Run(t, "infra", "recovery-key", "export") // A key that nobody has saved is a problem.
 	w.Run(t, "apply", "--warnings-as-errors", "-f", filepath.Join(w.Root, "examples", r.name+".yaml"))
 	require.Contains(t, w.infra(t, "logs", "--follow"), "is already the newest version")
 	w.awaitGuest(t)
