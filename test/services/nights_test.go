@@ -40,6 +40,7 @@ func TestNights(t *testing.T) {
 	p := newProjectIn(t, m.world)
 	firstBackup := regexp.MustCompile(`Backed up as (\w+)`).FindStringSubmatch(p.deploy(t, "--port=http=80", "--registry-auth=auth.json"))
 	require.NotNil(t, firstBackup)
+	m.saveKey(t)
 	m.infra(t, "expose", "80", "--host", projectHost, "--public")
 	p.awaitGuest(t)
 	p.client = startClient(t, p.world, projectPassword)
