@@ -156,8 +156,7 @@ func dataTooLarge(c *v1alpha1.ComputeContract, err error) *problem {
 		return problemf(v1alpha1.ReasonRepositoryFull, "the data has %s, including holes and every hard link, but data.maxSize is %s; run %s",
 			units.FormatSize(data.Size), units.FormatSize(limit), raiseLimitCommand(c, max(data.Size, limit)))
 	}
-	// Agents up to 786b0219 report the size in the same way as the limits on entries and depth.
-	return problemf(v1alpha1.ReasonRepositoryFull, "%v; if the data has more than %s, run %s", err, units.FormatSize(limit), raiseLimitCommand(c, limit))
+	return problemf(v1alpha1.ReasonRepositoryFull, "%v", err)
 }
 
 func repositoryFull(c *v1alpha1.ComputeContract) *problem {
