@@ -225,6 +225,7 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/client
+            - socialweb.computer/infra-apiserver/internal/compose
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/guest/project
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces

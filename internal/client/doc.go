@@ -4,7 +4,7 @@
 //   - provision creates, requests, starts, stops and deletes guests.
 //   - guestaccess logs in to guests, and reads their logs.
 //   - guestdata backs up, restores, moves and resizes guests.
-//   - projects deploys Compose projects, with the help of rollout and filecopy.
+//   - projects deploys Compose projects, with the help of checkout, rollout and filecopy.
 //   - routing edits names, links and TCP ports.
 //   - secrets writes Secrets, and approves who receives them.
 //   - diagnosis finds what needs attention.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -64,8 +63,8 @@ type Bundle struct {
 	running []string
 	// pulled has those of them that are not built.
 	pulled []string
-	// repositories has the repository of each of those services.
-	repositories map[string]string
+	// programs has the result of programOf for each of the running services.
+	programs map[string]string
 	// WithACL names the uploaded files whose access control lists the archive lacks. Only Project.Bundle sets it.
 	WithACL []string
 	manifest
@@ -81,6 +80,8 @@ type manifest struct {
 	Variables []string `json:"variables,omitempty"`
 	Filled    []string `json:"filled,omitempty"`
 	Values    []string `json:"values,omitempty"`
+	// BlankFiles counts, for each service, the entries of env_file that were missing or had no variables.
+	BlankFiles map[string]int `json:"blankFiles,omitempty"`
 }
 
 func lines(name string, items []string) entry {
@@ -94,41 +95,9 @@ func lines(name string, items []string) entry {
 // Revision identifies the bundle.
 func (b *Bundle) Revision() string { return project.Digest(b.archive) }
 
-// Resembles reports whether a bundle looks like an earlier revision of the project, rather than like another application.
-func (p *Project) Resembles(b *Bundle) bool {
-	kept := sets.New(b.Services...).Intersection(sets.KeySet(p.model.Services)).Len()
-	return kept == len(p.model.Services) || 2*kept > len(b.Services)
-}
-
-// OtherPrograms describes the services whose images have another name than in a bundle, regardless of registry and tag.
-func (p *Project) OtherPrograms(b *Bundle) (changes []string) {
-	for _, s := range p.services {
-		was, is := b.repositories[s.name], reference.FamiliarName(s.image)
-		if was != "" && is != project.BuiltRepository && path.Base(was) != path.Base(is) {
-			changes = append(changes, fmt.Sprintf("%s runs %s instead of %s", s.name, was, is))
-		}
-	}
-	return changes
-}
-
-// LostVariables returns the variables that had a value in an earlier revision, and now have none. It also reports
-// whether no variable of that revision is set, as in a fresh clone, which has no .env.
-func (p *Project) LostVariables(b *Bundle) (lost []string, all bool) {
-	all = true
-	for _, name := range b.Variables {
-		value, used := p.variables[name]
-		hadValue := b.Format == 0 && value == nil || slices.Contains(b.Filled, name)
-		if used && hadValue && (value == nil || *value == "") {
-			lost = append(lost, name)
-		}
-		all = all && value == nil
-	}
-	return lost, all && len(lost) > 0
-}
-
 // Bundle reads the mounted files, and packs the project. The largest mounts become targets until the rest fits into a Secret.
 func (p *Project) Bundle(s Settings) (*Bundle, error) {
-	b := &Bundle{manifest: manifest{Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles, BuildsAll: p.buildsAll}}
+	b := &Bundle{manifest: manifest{Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles, BuildsAll: p.buildsAll, BlankFiles: p.blankFiles}}
 	b.Values = sets.List(p.values.Clone().Delete(b.Services...).Delete(""))
 	for _, name := range slices.Sorted(maps.Keys(p.variables)) {
 		if value := p.variables[name]; value != nil {
@@ -246,7 +215,7 @@ func (p *Project) describeServices() (entries []entry) {
 
 // Open reads an archive, which may come from a guest.
 func Open(archive []byte) (*Bundle, error) {
-	b := &Bundle{archive: archive, repositories: map[string]string{}}
+	b := &Bundle{archive: archive, programs: map[string]string{}}
 	damaged := errors.New("the project's archive is damaged")
 	entries, err := b.entries()
 	if err != nil || len(entries) == 0 || json.Unmarshal(entries[0].content, &b.manifest) != nil {
@@ -262,9 +231,9 @@ func Open(archive []byte) (*Bundle, error) {
 			name, _, _ := strings.Cut(line, " ")
 			if b.running = append(b.running, name); !strings.Contains(line, " "+project.BuiltRepository+" ") {
 				b.pulled = append(b.pulled, name)
-				if fields := strings.Fields(line); len(fields) > 4 {
-					b.repositories[name] = fields[4]
-				}
+			}
+			if fields := strings.Fields(line); len(fields) > 4 {
+				b.programs[name] = programOf(fields[3], fields[4])
 			}
 		}
 	}

@@ -2,16 +2,8 @@ package compose
 
 import (
 	"archive/tar"
-	"bytes"
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
 	"maps"
-	"os"
-	"os/exec"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -64,52 +56,4 @@ func (b *Bundle) uploadedFiles() map[string]sets.Set[string] {
 		}
 	}
 	return mounts
-}
-
-// Ignored returns the files of a deletion that Git ignores in this checkout, because a fresh one lacks them by design. It returns
-// none if the mount is not in a repository, or if Git is not installed.
-func (p *Project) Ignored(ctx context.Context, d project.Deletion) ([]string, error) {
-	local, err := filepath.EvalSymlinks(p.LocalPath(d.Mount))
-	if p.LocalPath(d.Mount) == "" || err != nil || !isInRepository(local) {
-		return nil, nil //nolint:nilerr // without a copy, nothing is uploaded
-	}
-	dir, prefix := local, "./"
-	if info, err := os.Stat(local); err != nil || !info.IsDir() || len(d.Names) == 1 && string(d.Names[0]) == "." {
-		dir, prefix = filepath.Dir(local), "./"+filepath.Base(local)+"/"
-	}
-	var input bytes.Buffer
-	for _, name := range d.Names { // The prefix keeps Git from reading a name as a pattern.
-		input.WriteString(strings.TrimSuffix(prefix+string(name), "/.") + "\x00")
-	}
-	git := exec.CommandContext(ctx, "git", "check-ignore", "-z", "--stdin")
-	var messages bytes.Buffer
-	git.Dir, git.Stdin, git.Stderr = dir, &input, &messages
-	output, err := git.Output()
-	const noneIgnored = 1
-	switch {
-	case errors.Is(err, exec.ErrNotFound):
-		return nil, nil
-	case err != nil && git.ProcessState.ExitCode() != noneIgnored:
-		return nil, fmt.Errorf("git check-ignore has failed: %s", cmp.Or(strings.TrimSpace(messages.String()), err.Error()))
-	case len(output) == 0 && d.Count > len(d.Names):
-		return nil, errors.New("they are too many to be listed")
-	}
-	var ignored []string
-	for name := range strings.SplitSeq(string(output), "\x00") {
-		if name != "" {
-			ignored = append(ignored, path.Clean(name))
-		}
-	}
-	return ignored, nil
-}
-
-func isInRepository(dir string) bool {
-	for ; ; dir = filepath.Dir(dir) {
-		if _, err := os.Lstat(filepath.Join(dir, ".git")); err == nil {
-			return true
-		}
-		if dir == filepath.Dir(dir) {
-			return false
-		}
-	}
 }

@@ -18,16 +18,25 @@ type earlierRevision struct {
 	digests map[string]string
 	// sources has the paths in the guest that the revision mounts.
 	sources sets.Set[string]
-	// services has the mounts of each service.
-	services map[string]struct{ Volumes []earlierMount }
-	// values has the values of the variables.
-	values []string
+	// services has the mounts and the variables of each service.
+	services map[string]earlierService
+	// volumes has the names of the volumes in Docker. mountedVolumes has those that a running service mounts.
+	volumes, mountedVolumes sets.Set[string]
+	// programs is that of the Bundle.
+	programs map[string]string
+	manifest
+}
+
+type earlierService struct {
+	Volumes     []earlierMount
+	Environment map[string]*string
 }
 
 type earlierMount struct{ Source, Target string }
 
 func readEarlierRevision(b *Bundle) (earlierRevision, error) {
-	r := earlierRevision{digests: map[string]string{}, sources: sets.New[string](), values: b.Values}
+	r := earlierRevision{digests: map[string]string{}, sources: sets.New[string](), programs: b.programs, manifest: b.manifest}
+	r.volumes, r.mountedVolumes = sets.New[string](), sets.New[string]()
 	entries, err := b.entries()
 	if err != nil {
 		return r, err
@@ -44,21 +53,34 @@ func readEarlierRevision(b *Bundle) (earlierRevision, error) {
 		case "directories":
 			r.sources.Insert(strings.Split(string(content), "\n")...)
 		case "compose.json":
-			var model struct {
-				Services map[string]struct{ Volumes []earlierMount }
-			}
-			if err := json.Unmarshal(content, &model); err != nil {
+			if err := r.readModel(content, b.running); err != nil {
 				return r, err
 			}
-			r.services = model.Services
-		}
-	}
-	for _, s := range r.services {
-		for _, v := range s.Volumes {
-			r.sources.Insert(v.Source)
 		}
 	}
 	return r, nil
+}
+
+func (r *earlierRevision) readModel(content []byte, running []string) error {
+	var model struct {
+		Services map[string]earlierService
+		Volumes  map[string]struct{ Name string }
+	}
+	if err := json.Unmarshal(content, &model); err != nil {
+		return err
+	}
+	r.services = model.Services
+	for _, v := range model.Volumes {
+		r.volumes.Insert(v.Name)
+	}
+	for name, s := range r.services {
+		for _, v := range s.Volumes {
+			if r.sources.Insert(v.Source); slices.Contains(running, name) {
+				r.mountedVolumes.Insert(model.Volumes[v.Source].Name)
+			}
+		}
+	}
+	return nil
 }
 
 func (r *earlierRevision) hasMount(below string) bool { return r.digests[below] != "" }
@@ -73,7 +95,7 @@ func (p *Project) checkMovedMounts() error {
 		}
 		old := path.Join(root, below)
 		uploaded := p.earlier.digests[below] != "-"
-		if p.directories.Has(dir) || uploaded && !isSystemPath(dir) {
+		if p.writtenDirectories.Has(dir) || uploaded && !isSystemPath(dir) {
 			return fmt.Errorf("the mount %s would start empty, because the deployed project has its files in %s, as after a deploy from Windows "+
 				"with an earlier release: to keep them, write .%[1]s instead; to start without them, choose another absolute path", dir, old)
 		}

@@ -84,6 +84,17 @@ func parseEnvFile(r io.Reader, name string, variables map[string]string, lookup 
 	return dotenv.ParseWithFormat(bytes.NewReader(content), name, variables, lookup, dotenv.DotEnv)
 }
 
+// isBlank reports whether an env_file is missing or sets no variable, as if a CI job had written a missing secret to it.
+func isBlank(name string) bool {
+	content, err := os.ReadFile(name)
+	if err != nil {
+		return true
+	}
+	variables := map[string]string{}
+	err = parseEnvFile(bytes.NewReader(content), name, variables, func(string) (string, bool) { return "set", true })
+	return err == nil && len(variables) == 0
+}
+
 // decodeUTF16 converts text that starts with the byte order mark of UTF-16, as Windows PowerShell writes it.
 // It returns other text unchanged.
 func decodeUTF16(content []byte) ([]byte, error) {
@@ -129,7 +140,7 @@ func (p *Project) checkValues(variables map[string]*string, origin string) error
 			continue
 		}
 		replaced := string([]rune(*value)) // Like JSON, this replaces each invalid byte.
-		if !slices.Contains(p.earlier.values, replaced) {
+		if !slices.Contains(p.earlier.Values, replaced) {
 			return fmt.Errorf("the value of the variable %s is not UTF-8, as in a file with a Windows (ANSI) code page: save %s as UTF-8", name, origin)
 		}
 		p.warnf("the value of the variable %s is not UTF-8, so the services may get other characters; "+

@@ -76,8 +76,10 @@ type Project struct {
 	services []service
 	// uploads has the mounts that come from the user's machine, by their path below root.
 	uploads map[string]*upload
-	// directories are the guest's directories that contain data.
-	directories sets.Set[string]
+	// directories are the guest's directories that contain data. A service can write to those in writtenDirectories.
+	directories, writtenDirectories sets.Set[string]
+	// externalVolumes has keys of volumes.
+	externalVolumes sets.Set[string]
 	// guestPaths are all paths of the guest that the project mounts.
 	guestPaths sets.Set[string]
 	earlier    earlierRevision
@@ -85,6 +87,8 @@ type Project struct {
 	values sets.Set[string]
 	// variables has the value of each variable that the project uses, or nil if it is not set.
 	variables map[string]*string
+	// blankFiles is that of the manifest.
+	blankFiles map[string]int
 	// profiles are the active profiles. choseProfiles is true if the user has selected them, or none.
 	profiles      []string
 	choseProfiles bool
@@ -96,7 +100,8 @@ type Project struct {
 func Load(ctx context.Context, o Options) (*Project, error) {
 	p := &Project{uploads: map[string]*upload{}, directories: sets.New[string](), values: sets.New[string](), variables: map[string]*string{}}
 	p.builtImages, p.contexts = map[string]string{}, map[string]*buildContext{}
-	p.guestPaths = sets.New[string]()
+	p.guestPaths, p.writtenDirectories, p.externalVolumes = sets.New[string](), sets.New[string](), sets.New[string]()
+	p.blankFiles = map[string]int{}
 	invalid := p.parse(ctx, o)
 	if invalid != nil { // A service may depend on one whose profile the deployed revision has.
 		all, chose := o, p.choseProfiles
@@ -248,6 +253,9 @@ func (p *Project) resolveFiles(s types.ServiceConfig) (types.ServiceConfig, erro
 	for i := range s.EnvFiles {
 		s.EnvFiles[i].Path = p.localPath(s.EnvFiles[i].Path)
 		s.EnvFiles[i].Format = cmp.Or(s.EnvFiles[i].Format, unicodeFormat)
+		if isBlank(s.EnvFiles[i].Path) {
+			p.blankFiles[s.Name]++
+		}
 	}
 	for i := range s.LabelFiles {
 		s.LabelFiles[i] = p.localPath(s.LabelFiles[i])

@@ -32,11 +32,11 @@ func (p *Project) translateResources() error {
 			v.Name = "compose_" + key
 		}
 		if v.External {
-			p.warnf("the external volume %s is created in the guest, where it starts empty", key)
+			p.externalVolumes.Insert(key)
 		}
 		if slices.Contains(strings.Split(v.DriverOpts["o"], ","), "bind") {
 			var err error
-			if v.DriverOpts["device"], err = p.place("volume "+key, v.DriverOpts["device"], true, false); err != nil {
+			if v.DriverOpts["device"], err = p.place("volume "+key, v.DriverOpts["device"], readWrite, false); err != nil {
 				return fmt.Errorf("volume %s: %w", key, err)
 			}
 		} else if len(v.DriverOpts) > 0 || v.Driver != "" && v.Driver != "local" {
@@ -69,8 +69,11 @@ func (p *Project) translateMounts(c *types.ServiceConfig, s *service) (err error
 		targets = append(targets, path.Clean(v.Target))
 		switch {
 		case v.Type == types.VolumeTypeBind:
-			required := v.Bind == nil || !bool(v.Bind.CreateHostPath)
-			if v.Source, err = p.place("service "+c.Name, v.Source, !v.ReadOnly, required); err != nil {
+			use, required := readWrite, v.Bind == nil || !bool(v.Bind.CreateHostPath)
+			if v.ReadOnly {
+				use = readOnly
+			}
+			if v.Source, err = p.place("service "+c.Name, v.Source, use, required); err != nil {
 				return err
 			}
 			sources = append(sources, v.Source)
@@ -126,7 +129,7 @@ func (p *Project) placeFile(kind, service string, ref *types.FileReferenceConfig
 	case bool(o.External):
 		return o, fmt.Errorf("the %s %s is external: give it a file", kind, name)
 	case o.File != "":
-		o.File, err = p.place(kind+" "+name, o.File, false, true)
+		o.File, err = p.place(kind+" "+name, o.File, asFile, true)
 		return o, err
 	case o.Environment != "" && !found:
 		return o, fmt.Errorf("the %s %s requires the variable %s: set it in .env or with --env-file", kind, name, o.Environment)
@@ -159,14 +162,24 @@ func setAccess(h *tar.Header, ref *types.FileReferenceConfig) error {
 	return nil
 }
 
+// usage is how a service uses the source of a mount.
+type usage int
+
+const (
+	readWrite usage = iota
+	readOnly
+	// asFile is the usage of a secret or a config. No empty directory can stand in for it.
+	asFile
+)
+
 // place returns the path in the guest for the source of a mount. The argument user names who mounts it.
-func (p *Project) place(user, written string, writable, required bool) (string, error) {
+func (p *Project) place(user, written string, use usage, required bool) (string, error) {
 	below := p.uploadPath(written)
 	if written == "" || strings.TrimSpace(written) != written || strings.ContainsFunc(written, unicode.IsControl) {
 		return "", fmt.Errorf("invalid path %q: remove control characters and surrounding spaces, and set the variables that it contains", written)
 	}
 	if below == "" {
-		return path.Clean(written), p.placeInGuest(user, path.Clean(written), writable)
+		return path.Clean(written), p.placeInGuest(user, path.Clean(written), use)
 	}
 	local := p.localPath(written)
 	if isMissing(local) {
@@ -178,7 +191,7 @@ func (p *Project) place(user, written string, writable, required bool) (string, 
 			p.warnf("%v; if you change the mount, its files in the guest remain in %s", misspelled, path.Join(root, below))
 		case required:
 			return "", fmt.Errorf("%s does not exist: create it, or remove the mount", written)
-		case !writable || strings.Contains(strings.TrimPrefix(filepath.Base(local), "."), "."):
+		case use != readWrite || strings.Contains(strings.TrimPrefix(filepath.Base(local), "."), "."):
 			p.warnf("%s does not exist, so the %s gets an empty directory unless the guest already has that path", written, user)
 		}
 	}
@@ -192,9 +205,10 @@ func isSystemPath(dir string) bool {
 }
 
 // placeInGuest checks an absolute path, and declares it as data if it can be backed up.
-func (p *Project) placeInGuest(user, dir string, writable bool) error {
+func (p *Project) placeInGuest(user, dir string, use usage) error {
 	p.guestPaths.Insert(dir)
 	system := isSystemPath(dir)
+	showsSystem := project.IsSystemMount(dir) || slices.ContainsFunc(project.SystemMounts, func(own string) bool { return project.Within(own, dir) })
 	info, err := os.Stat(dir)
 	switch {
 	case !path.IsAbs(dir) || project.Within(dir, root) || !system && err == nil && info.Mode().IsRegular() && !project.Within(dir, "/etc"):
@@ -202,11 +216,13 @@ func (p *Project) placeInGuest(user, dir string, writable bool) error {
 	case dir == "/etc/localtime" || dir == "/etc/timezone":
 	case path.Base(dir) == "docker.sock":
 		p.warnf("the %s controls Docker; if it updates containers, a move or a restart returns them to their pinned images", user)
-	case system || !writable || project.Within(dir, "/etc") && err == nil && !info.IsDir():
+	case system || use == asFile || use == readOnly && showsSystem || project.Within(dir, "/etc") && err == nil && !info.IsDir():
 		p.warnf("the %s mounts the guest's own %s, which is not backed up", user, dir)
 	default:
 		p.warnf("the %s mounts the guest's own %s, which is backed up, and starts empty unless --import fills it", user, dir)
-		p.directories.Insert(dir)
+		if p.directories.Insert(dir); use == readWrite {
+			p.writtenDirectories.Insert(dir)
+		}
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 func updating(t *testing.T, deployed files) Options {
 	t.Helper()
 	_, b, _ := pack(t, deployed, Options{}, Settings{})
-	return Options{Deployed: func(string) (*Bundle, error) { return b, nil }}
+	return Options{Deployed: func(string) (*Bundle, error) { return Open(b.archive) }}
 }
 
 // mountOf returns a project with one mount, and some files.

@@ -91,17 +91,6 @@ func TestProfilesAreRemembered(t *testing.T) {
 	assert.ErrorContains(t, err, `no service has the profile "jbos": use one of [jobs]`)
 }
 
-func TestEachLostVariableIsNamed(t *testing.T) {
-	file := oneService(`environment: {A: "${A:-default}", B: "${B}", KEPT: "${KEPT}", EMPTY: "${EMPTY}", PASSED: }`)
-	file[".env"] = "A=1\nB=2\nKEPT=3\nEMPTY=\nPASSED=4"
-	_, deployed, _ := pack(t, file, Options{}, Settings{})
-	file[".env"] = "B=\nKEPT=3"
-	p, _, _ := pack(t, file, Options{}, Settings{})
-	lost, all := p.LostVariables(deployed)
-	assert.Equal(t, []string{"A", "B", "PASSED"}, lost)
-	assert.False(t, all)
-}
-
 func TestStoredProjectCanAskForNewPins(t *testing.T) {
 	file := withMounts(wholeProject)
 	_, stored, _ := pack(t, file, Options{}, Settings{})

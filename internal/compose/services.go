@@ -14,6 +14,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/distribution/reference"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // service is what the runner must know about a service.
@@ -28,6 +29,8 @@ type service struct {
 	targets []string
 	// uploads are the paths below root that the service mounts.
 	uploads []string
+	// fromFiles names the variables that only its env_file sets.
+	fromFiles sets.Set[string]
 }
 
 // Port is a TCP port that a service publishes in the guest.
@@ -113,9 +116,11 @@ func (p *Project) translateService(c types.ServiceConfig) (types.ServiceConfig, 
 	}
 	c.Build, c.Develop, c.PullPolicy, c.PullRefreshAfter = nil, nil, "", ""
 	boundLog(c.Logging)
+	declared := sets.KeySet(c.Environment)
 	if c, err = p.resolveFiles(c); err != nil {
 		return c, s, err
 	}
+	s.fromFiles = sets.KeySet(c.Environment).Difference(declared)
 	if err := p.translateMounts(&c, &s); err != nil {
 		return c, s, err
 	}

@@ -83,7 +83,7 @@ func (p *Project) importable(name string) (project.Target, error) {
 	if dir := path.Clean(name); p.directories.Has(dir) {
 		return project.Target{Dir: dir, Version: 1}, nil
 	} else if p.guestPaths.Has(dir) {
-		return project.Target{}, fmt.Errorf("%s is not backed up, because it is read-only or belongs to the system: use a named volume or a relative path", dir)
+		return project.Target{}, fmt.Errorf("%s is not backed up, because it is a secret, a config or a part of the system: use a named volume or a relative path", dir)
 	}
 	key, found := p.volumeKey(name)
 	if !found {

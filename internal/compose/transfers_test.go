@@ -3,6 +3,7 @@ package compose
 import (
 	"crypto/rand"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -85,7 +86,7 @@ func TestImportNamesAPlainVolume(t *testing.T) {
 
 func TestFlagsNameVolumesAndMounts(t *testing.T) {
 	project := files{"data/a": "a", "cache/b": "b", "compose.yaml": `{volumes: {data: {}},
- services: {web: {image: a, volumes: ["data:/var/lib/app", "./data:/data", "./cache:/cache", "/opt/app/data:/state", "/opt/app/static:/static:ro"]}}}`}
+ services: {web: {image: a, volumes: ["data:/var/lib/app", "./data:/data", "./cache:/cache", "/opt/app/data:/state", "/etc/ssl/certs:/certs:ro"]}}}`}
 	p, err := load(t, project, Options{})
 	require.NoError(t, err)
 	s := &Settings{Skipped: []string{"./cache"}}
@@ -96,7 +97,7 @@ func TestFlagsNameVolumesAndMounts(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, want, found)
 	}
-	for name, message := range map[string]string{"./cache": "is skipped", "./other": "no service mounts", "/opt/app/static": "is not backed up"} {
+	for name, message := range map[string]string{"./cache": "is skipped", "./other": "no service mounts", "/etc/ssl/certs": "is not backed up"} {
 		_, err := p.Find(s, name)
 		require.ErrorContains(t, err, message)
 	}
@@ -127,4 +128,21 @@ func TestBundleKnowsWhichFilesItsMountsLose(t *testing.T) {
 	delete(project, "gone/c")
 	_, after, _ := pack(t, project, Options{}, Settings{})
 	assert.Equal(t, []guestproject.Deletion{{Mount: "project/conf", Names: [][]byte{[]byte("tls/key")}, Count: 1}}, after.Deletions(before))
+}
+
+func TestReadOnlyMountIsBackedUpUnlessItBelongsToTheSystem(t *testing.T) {
+	p, err := load(t, oneService(`volumes: ["/mnt/music:/a:ro", {type: bind, source: /opt/site, target: /b, read_only: true},
+ "/etc/localtime:/c:ro", "/etc/ssl:/d:ro", "/var/cache/apt:/e:ro", "/:/f:ro", "/proc:/g:ro", "/usr/share/zoneinfo:/h:ro"]`), Options{})
+	require.NoError(t, err)
+	assert.Equal(t, []string{root, dockerVolumes, "/mnt/music", "/opt/site"}, p.DataPaths(nil))
+}
+
+func TestSmallMountThatNoBackupHoldsIsRefused(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("Other systems cannot create such a long path.")
+	}
+	p, err := load(t, mountOf("./data:/data", "data/"+strings.Repeat("d/", 600)+"file"), Options{})
+	require.NoError(t, err)
+	_, err = p.Bundle(Settings{})
+	require.ErrorContains(t, err, "levels of directories")
 }

@@ -69,6 +69,9 @@ func (p *Project) list(below string) (l *listing, err error) {
 	}
 	err = filetree.Walk(l.dir, l.Omits, func(f filetree.File) error {
 		filetree.Examine(filepath.Join(l.dir, f.Path), &f)
+		if err := f.CheckLimits(len(l.files)); err != nil {
+			return fmt.Errorf("%s: %w", project.MountName(below), err)
+		}
 		l.files = append(l.files, f)
 		l.packedSize += headerSize + f.Size
 		if f.HasContent() {
@@ -85,7 +88,7 @@ func (p *Project) list(below string) (l *listing, err error) {
 func filesWithACL(listings []*listing) (names []string) {
 	for _, l := range listings {
 		for i := range l.files {
-			if l.files[i].ACL {
+			if slices.ContainsFunc(l.files[i].Attributes, filetree.Attribute.IsACL) {
 				names = append(names, project.MountName(path.Join(l.Path, l.files[i].Path)))
 			}
 		}
@@ -160,6 +163,9 @@ func (p *Project) listUploads(s *Settings) (listings []*listing, _ error) {
 }
 
 func (p *Project) unreadable(below string, err error) error {
+	if _, isAccess := errors.AsType[*fs.PathError](err); !isAccess {
+		return fmt.Errorf("%s: %w", p.source, err)
+	}
 	written := p.uploads[below].written
 	return fmt.Errorf("%s: %w; run the command as a user who can read it, or to start without the contents of %s, add --skip-mount %s",
 		p.source, err, written, printable.ShellQuote(written))

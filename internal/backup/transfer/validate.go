@@ -8,13 +8,14 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
+	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
 // These limits on an entry are those of Linux.
 const (
-	maxName      = 255
+	maxName      = filetree.MaxName
 	maxTarget    = 4095
-	maxAttribute = 64 << 10
+	maxAttribute = filetree.MaxAttribute
 )
 
 // limits contains the bounds of one backup. The size and the metadata are in bytes.

@@ -33,12 +33,11 @@ func (s *Source) unreadable(err error) error {
 	case errors.Is(err, fs.ErrNotExist):
 		remedy = "check the path"
 	case s.Target.IsImport():
-		remedy = fmt.Sprintf("let root read it, as in: sudo tar -C DIRECTORY -cf - . | kubectl infra deploy --import %s=-", s.Target.Name())
+		remedy = fmt.Sprintf("let root read it, as in: sudo tar -C DIRECTORY --acls --xattrs --numeric-owner -cf - . | kubectl infra deploy --import %s=-", s.Target.Name())
 	}
 	return fmt.Errorf("%s cannot be read: %s; %s", s.name(), printable.Line(err.Error()), remedy)
 }
 
 func (s *Source) invalidArchive(err error) error {
-	return fmt.Errorf("%s cannot be imported into %s: %w; specify a directory, or create the archive with `tar -C DIRECTORY -cf FILE .`",
-		s.name(), s.Target.Describe(), err)
+	return fmt.Errorf("%s cannot be imported into %s: %w", s.name(), s.Target.Describe(), err)
 }

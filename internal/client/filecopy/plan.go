@@ -1,15 +1,8 @@
-// Package filecopy sends the large mounts and the imports of a Compose project to its guest.
-//
-// [Copy.Plan] asks the guest what it has, and gives each target with changes a new version, which is part of the revision.
-// [Copy.Send] then fills the guest's spool. Nothing that runs changes until the guest switches to that revision.
-// [Copy.Verify] finally checks that each import has arrived. No data is replaced unless its source has [Source.Replace].
 package filecopy
 
 import (
 	"context"
 	"fmt"
-	"io"
-	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
@@ -17,149 +10,106 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
-// Ask sends a request to the runner, and fails unless it succeeds. If data is not nil, it writes the bytes that follow the request.
-type Ask func(ctx context.Context, q project.Request, data func(io.Writer) error) (*project.Result, error)
+// action is what a deploy does with the target of a source.
+type action int
 
-// User is who runs a deploy. Every message is printable.
-type User interface {
-	Warn(message string)
-	// Report shows a step, and its bytes so far and in total. The total is 0 if it is unknown.
-	Report(step string, done, total int64)
-	// CanAsk reports whether somebody can answer a question. Agrees asks one.
-	CanAsk() bool
-	Agrees(ctx context.Context, question string) (bool, error)
-}
+const (
+	undecided action = iota
+	// skip leaves the target as it is.
+	skip
+	// fill sends the files of a target that lacks them.
+	fill
+	// update sends the changes of a large mount.
+	update
+	// replace has the guest back up the target's files and delete them, and then fills it.
+	replace
+)
 
-// Copy has the transfers of one deploy. The zero value sends nothing. The caller must close it.
-type Copy struct {
-	Sources []*Source
-	User    User
-	// Filled is true if Send has sent the first files of a target, or files that replace its data.
-	Filled bool
-}
+// sends reports whether the source has a transfer. The Secret carries the files of a small mount.
+func (s *Source) sends() bool { return s.action != undecided && s.action != skip && !s.isSmall() }
 
-// Close closes the open archives.
-func (c *Copy) Close() {
-	for _, s := range c.Sources {
-		s.close()
-	}
-}
-
-// Pending reports whether Send may have something to send.
-func (c *Copy) Pending() bool {
-	return slices.ContainsFunc(c.Sources, func(s *Source) bool { return s.changed || s.discards || !s.planned })
-}
-
-// Size is an amount of data in bytes.
-type Size struct {
-	// Disk is what the data occupies in a guest. Apparent includes the holes, as the limit of a backup does.
-	Disk, Apparent int64
-}
-
-// Measure checks that all sources can be read, and returns their size. It cannot measure a stream.
-func (c *Copy) Measure(ctx context.Context) (size Size, _ error) {
-	for _, s := range c.Sources {
-		if err := c.load(ctx, s); err != nil {
-			return Size{}, err
-		}
-		if err := s.checkReadable(everyFile); err != nil {
-			return Size{}, err
-		}
-		size.Disk += s.size()
-		size.Apparent += s.apparentSize()
-	}
-	return size, nil
-}
-
-func (c *Copy) load(ctx context.Context, s *Source) error {
-	if s.kind != unread {
-		return nil
-	}
-	if s.Target.IsImport() {
-		c.User.Report("Reading "+s.name(), 0, 0)
-	}
-	if err := s.load(ctx); err != nil {
-		return err
-	}
-	return c.examine(ctx, s)
-}
-
-// examine deals with what would keep a service from finding its data.
-func (c *Copy) examine(ctx context.Context, s *Source) error {
-	if err := c.unwrap(ctx, s); err != nil {
-		return err
-	}
-	if s.foreignOwner != "" {
-		c.warnf("in the guest, root owns the files of %s whose owner is above %d, such as %q", s.name(), project.MaxOwner, s.foreignOwner)
-	}
-	if (s.Target.IsImport() || s.Replace) && len(s.files) == 1 && s.files[0].Mode.IsDir() {
-		c.warnf("the source of %s has no files, so it starts empty", s.Target.Describe())
-	}
-	return nil
-}
-
-// warnOfACLs names the selected files whose access control lists the guest does not get.
-func (c *Copy) warnOfACLs(s *Source, selected func(position int) bool) {
-	var names []string
-	for i := range s.files {
-		if f := &s.files[i]; f.ACL && (selected(i) || f.Mode.IsDir()) {
-			names = append(names, f.Path)
-		}
-	}
-	if len(names) > 0 {
-		c.warnf("the guest does not get the ACLs of these paths in %s, so a service that depends on them needs to own the files: %s",
-			s.name(), project.Examples(names, len(names)))
-	}
-}
-
-func (c *Copy) warnf(format string, args ...any) {
-	c.User.Warn(printable.Line(fmt.Sprintf(format, args...)))
-}
+func (s *Source) fills() bool { return s.action == fill || s.action == replace }
 
 // Plan finds the sources with changes, and sets the version of each target. It does not read a mount that is data.
 func (c *Copy) Plan(ctx context.Context, ask Ask) error {
+	if err := c.findRequired(ctx, ask); err != nil {
+		return err
+	}
+	if err := c.decideAll(ctx, ask); err != nil {
+		return err
+	}
 	for _, s := range c.Sources {
-		holding, err := c.plan(ctx, ask, s)
 		switch {
-		case err != nil:
-			return err
 		case s.isSmall():
-		case s.changed:
-			s.Target.Version = max(s.Target.Version, holding.Version) + 1
-		case holding.Version > 0:
-			s.Target.Version = holding.Version
+		case s.sends() && (s.action != replace || c.repetition == isNew): // A repetition must not announce files that it then omits.
+			s.Target.Version = max(s.Target.Version, s.holding.Version) + 1
+		case s.holding.Version > 0:
+			s.Target.Version = s.holding.Version
 		}
 	}
 	return nil
 }
 
-func (s *Source) survey(ctx context.Context, ask Ask) (project.Holding, error) {
-	result, err := ask(ctx, project.Request{Operation: project.Survey, Target: s.Target, Replace: s.Replace}, nil)
-	if err != nil {
-		return project.Holding{}, err
+// findRequired keeps those of the required volumes that have no files, and have never received an import.
+func (c *Copy) findRequired(ctx context.Context, ask Ask) error {
+	var lacking []project.Target
+	for _, t := range c.Required {
+		s := &Source{Target: t}
+		if err := s.survey(ctx, ask); err != nil {
+			return err
+		}
+		if s.holding.State == project.TargetLacking && s.holding.Version == 0 {
+			lacking = append(lacking, t)
+		}
 	}
-	return result.Holding, nil
+	c.Required = lacking
+	return nil
 }
 
-func (c *Copy) plan(ctx context.Context, ask Ask, s *Source) (project.Holding, error) {
-	holding, err := s.survey(ctx, ask)
-	if err != nil {
-		return holding, err
+func (s *Source) survey(ctx context.Context, ask Ask) error {
+	return s.askForHolding(ctx, ask, project.Request{Operation: project.Survey})
+}
+
+func (s *Source) begin(ctx context.Context, ask Ask, restart bool) error {
+	return s.askForHolding(ctx, ask, project.Request{Operation: project.Begin, Restart: restart})
+}
+
+func (s *Source) askForHolding(ctx context.Context, ask Ask, q project.Request) error {
+	q.Target, q.Replace = s.Target, s.Replace
+	result, err := ask(ctx, q, nil)
+	if err == nil {
+		s.holding = result.Holding
 	}
-	err = c.decide(ctx, ask, s, &holding)
-	return holding, err
+	return err
+}
+
+func (c *Copy) decideAll(ctx context.Context, ask Ask) (err error) {
+	for _, s := range c.Sources {
+		if err := s.survey(ctx, ask); err != nil {
+			return err
+		}
+	}
+	if err := c.compareWithEarlier(ctx); err != nil {
+		return err
+	}
+	for _, s := range c.Sources {
+		if s.action, err = c.decide(ctx, ask, s); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // decide chooses what to do with a source, given what the guest has.
-func (c *Copy) decide(ctx context.Context, ask Ask, s *Source, holding *project.Holding) error {
-	s.planned, s.changed, s.discards = true, false, false
+func (c *Copy) decide(ctx context.Context, ask Ask, s *Source) (action, error) {
+	holding := &s.holding
 	switch {
 	case s.Replace:
-		return c.planReplacement(ctx, s, holding)
+		return c.planReplacement(ctx, s)
 	case holding.State == project.TargetLacking:
-		return c.planFirstCopy(ctx, ask, s, holding)
+		return fill, c.planFirstCopy(ctx, ask, s)
 	case s.Target.IsImport():
-		return c.skipSameImport(ctx, s, holding)
+		return skip, c.skipSameImport(ctx, s, holding)
 	case holding.State == project.TargetCopy:
 		return c.planUpdate(ctx, ask, s)
 	}
@@ -170,7 +120,7 @@ func (c *Copy) decide(ctx context.Context, ask Ask, s *Source, holding *project.
 		cause = "has changed in the guest"
 	}
 	c.warnf("%s %s, so it is kept as data, and your copy is not used. To discard that data, deploy with %s", s.name(), cause, s.replaceFlag())
-	return nil
+	return skip, nil
 }
 
 // skipSameImport fails unless the guest's data has come from the same files.
@@ -206,20 +156,15 @@ func (c *Copy) hasDigest(ctx context.Context, s *Source, wanted string) (bool, e
 	return digest == wanted, nil
 }
 
-func (c *Copy) planFirstCopy(ctx context.Context, ask Ask, s *Source, holding *project.Holding) error {
+func (c *Copy) planFirstCopy(ctx context.Context, ask Ask, s *Source) error {
 	if err := c.load(ctx, s); err != nil {
 		return err
 	}
-	if err := c.checkComplete(ctx, s, holding); err != nil {
-		return err
+	err := c.checkComplete(ctx, s, &s.holding)
+	if err == nil && !s.Target.IsImport() && s.holding.Unfinished {
+		_, err = c.planUpdate(ctx, ask, s)
 	}
-	if !s.Target.IsImport() && holding.Unfinished {
-		if err := c.planUpdate(ctx, ask, s); err != nil {
-			return err
-		}
-	}
-	s.changed = true
-	return nil
+	return err
 }
 
 // checkComplete keeps a fresh checkout from finishing the upload that another one has begun.
@@ -240,30 +185,22 @@ func (c *Copy) checkComplete(ctx context.Context, s *Source, holding *project.Ho
 	return fmt.Errorf("the guest waits for the files of %s, which your copy lacks: deploy from the directory that has them, or %s", s.name(), remedy)
 }
 
-// agrees returns false if nobody can answer.
-func (c *Copy) agrees(ctx context.Context, question string) (bool, error) {
-	if !c.User.CanAsk() {
-		return false, nil
-	}
-	return c.User.Agrees(ctx, printable.Line(question))
-}
-
-func (c *Copy) planUpdate(ctx context.Context, ask Ask, s *Source) error {
+func (c *Copy) planUpdate(ctx context.Context, ask Ask, s *Source) (action, error) {
 	if err := c.load(ctx, s); err != nil {
-		return err
+		return undecided, err
 	}
 	if s.kind != tree {
 		c.warnf("your copy lacks %s, so the guest keeps all its files", s.name())
-		return nil
+		return skip, nil
 	}
 	difference, err := c.compare(ctx, ask, s)
 	if err != nil {
-		return err
+		return undecided, err
 	}
 	if difference.Unlisted > 0 {
 		lacking := fmt.Sprintf("%d of the files that %s has in the guest, such as %.200q", difference.Unlisted, s.name(), difference.Example)
 		if s.deletes, err = c.agrees(ctx, "Your copy lacks "+lacking+". Do you want to delete them in the guest?"); err != nil {
-			return err
+			return undecided, err
 		}
 		if !s.deletes {
 			c.warnf("your copy lacks %s, and the guest keeps them; to delete them, deploy at a terminal without --yes, and confirm that", lacking)
@@ -272,8 +209,10 @@ func (c *Copy) planUpdate(ctx context.Context, ask Ask, s *Source) error {
 	if difference.OtherOwners {
 		c.warnf("the guest keeps its own owners in %s; to use those of your copy, deploy with %s", s.name(), s.replaceFlag())
 	}
-	s.changed = difference.Changed > 0 || s.deletes
-	return nil
+	if difference.Changed == 0 && !s.deletes {
+		return skip, nil
+	}
+	return update, nil
 }
 
 // compare offers a tree to the guest. It reads only the files that the guest has with the same size and other times.

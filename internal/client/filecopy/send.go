@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"os"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -17,21 +18,18 @@ import (
 // Send sends the changes for a revision. The guest accepts none of them until all sources have stayed unchanged to the end, because
 // a database and its files belong together.
 func (c *Copy) Send(ctx context.Context, ask Ask, revision project.SecretID) error {
-	for _, s := range c.Sources {
-		if s.planned {
-			continue
-		}
-		if _, err := c.plan(ctx, ask, s); err != nil { // The revision was written before the guest existed.
+	if slices.ContainsFunc(c.Sources, func(s *Source) bool { return s.action == undecided }) { // The revision is older than the guest.
+		if err := c.decideAll(ctx, ask); err != nil {
 			return err
 		}
 	}
 	for _, step := range []func(*Source) error{
 		func(s *Source) error { return c.send(ctx, ask, s) },
 		(*Source).verify,
-		func(s *Source) error { return c.seal(ctx, ask, s, revision) },
+		func(s *Source) error { return s.seal(ctx, ask, revision) },
 	} {
 		for _, s := range c.Sources {
-			if !s.changed {
+			if !s.sends() {
 				continue
 			}
 			if err := step(s); err != nil {
@@ -39,30 +37,19 @@ func (c *Copy) Send(ctx context.Context, ask Ask, revision project.SecretID) err
 			}
 		}
 	}
-	return nil
+	return c.settleRepetition(ctx, ask)
 }
 
-func (s *Source) begin(ctx context.Context, ask Ask, restart bool) (*project.Holding, error) {
-	result, err := ask(ctx, project.Request{Operation: project.Begin, Target: s.Target, Restart: restart, Replace: s.Replace}, nil)
-	if err != nil {
-		return nil, err
-	}
-	return &result.Holding, nil
-}
-
-func (c *Copy) send(ctx context.Context, ask Ask, s *Source) error {
-	holding, err := s.begin(ctx, ask, s.kind != tree)
-	if err != nil {
+func (c *Copy) send(ctx context.Context, ask Ask, s *Source) (err error) {
+	planned := s.holding.State
+	if err := s.begin(ctx, ask, s.kind != tree); err != nil {
 		return err
 	}
-	lacking := holding.State == project.TargetLacking
-	if s.Replace && s.discards == lacking || !s.Replace && holding.State == project.TargetData { // The target has changed since the plan.
-		if err := c.decide(ctx, ask, s, holding); err != nil || !s.changed {
+	if s.holding.State != planned {
+		if s.action, err = c.decide(ctx, ask, s); err != nil || !s.sends() {
 			return err
 		}
 	}
-	s.earlier = holding.Replaced.Digest
-	c.Filled = c.Filled || lacking || s.discards
 	missing := everyFile
 	if s.kind == tree {
 		if missing, err = c.findMissing(ctx, ask, s); err != nil {
@@ -78,9 +65,6 @@ func (c *Copy) send(ctx context.Context, ask Ask, s *Source) error {
 	if err == nil && s.kind == archiveStream {
 		err = c.examine(ctx, s)
 	}
-	if err == nil {
-		c.warnOfACLs(s, missing)
-	}
 	return err
 }
 
@@ -90,7 +74,7 @@ func (c *Copy) findMissing(ctx context.Context, ask Ask, s *Source) (func(positi
 	if err != nil {
 		return nil, err
 	}
-	if !s.discards {
+	if s.action != replace {
 		return difference.Missing.Has, nil
 	}
 	c.User.Report("Looking for unchanged files in "+s.Target.Describe(), 0, 0)
@@ -112,19 +96,12 @@ func (s *Source) room(selected func(position int) bool) (size int64) {
 	return size
 }
 
-func (c *Copy) seal(ctx context.Context, ask Ask, s *Source, revision project.SecretID) error {
+func (s *Source) seal(ctx context.Context, ask Ask, revision project.SecretID) error {
 	q := project.Request{Operation: project.Seal, Target: s.Target, SecretID: revision, Source: s.baseName(), Delete: s.deletes}
 	result, err := ask(ctx, q, compressed(s.writeList))
-	if err != nil {
-		return err
+	if err == nil {
+		s.digest = result.Digest
 	}
-	s.digest = result.Digest
-	if !s.discards || s.digest != s.earlier {
-		return nil
-	}
-	c.warnOfFinishedReplacement(s)
-	s.changed, s.discards = false, false
-	_, err = s.begin(ctx, ask, true) // This discards the upload.
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
@@ -40,16 +41,17 @@ type Source struct {
 	archive *filetree.Archive
 	file    *os.File
 	stat    filetree.File
-	// foreignOwner is a path whose owner the guest cannot represent.
+	// foreignOwner is a path in a mount whose owner the guest cannot represent. appleDoubles is that of the filetree.Archive.
 	foreignOwner string
+	appleDoubles int
 	wrapper      wrapper
 
-	// Planning sets the following fields. discards is true if the guest's present files are backed up, and then deleted.
-	planned, changed, deletes, discards bool
-	// digest identifies the files, once they were hashed or sealed. earlier is that of a replacement which was not acknowledged.
-	digest, earlier string
-	// backup is the ID of the backup that has the data which the source has replaced.
-	backup string
+	// Planning sets the following fields. deletes is true if the user has agreed to delete the files that the source lacks.
+	holding project.Holding
+	action  action
+	deletes bool
+	// digest identifies the files, once they were hashed or sealed.
+	digest string
 }
 
 // isSmall reports whether the Secret carries the files.
@@ -106,6 +108,11 @@ func (s *Source) load(ctx context.Context) (err error) {
 	if s.stat, err = filetree.Stat(s.Path); err != nil {
 		return err
 	}
+	return s.scanArchive(ctx)
+}
+
+// scanArchive lists an archive, and finds the holes of its files.
+func (s *Source) scanArchive(ctx context.Context) error {
 	return s.readArchive(func(f *filetree.File, content io.Reader) error {
 		var counter filetree.SparseWriter
 		_, err := filetree.Copy(ctx, &counter, content)
@@ -150,15 +157,17 @@ func (s *Source) list(ctx context.Context) (err error) {
 	}
 	err = filetree.Walk(s.dir, s.Target.Omits, func(f filetree.File) error {
 		filetree.Examine(s.local(&f), &f)
+		if err := f.CheckLimits(len(s.files)); err != nil {
+			return fmt.Errorf("%s: %w", s.name(), err)
+		}
 		s.files = append(s.files, f)
 		return ctx.Err()
 	})
 	if err != nil {
 		return s.readError(err)
 	}
-	s.limitOwners()
-	if err := filetree.Check(s.files); err != nil {
-		return fmt.Errorf("%s: %w: rename it", s.name(), err)
+	if err := cmp.Or(s.limitOwners(), filetree.Check(s.files)); err != nil {
+		return fmt.Errorf("%s: %w", s.name(), err)
 	}
 	if !s.Target.IsImport() {
 		return nil
@@ -170,15 +179,34 @@ func (s *Source) list(ctx context.Context) (err error) {
 	return nil
 }
 
-func (s *Source) limitOwners() {
+// limitOwners refuses an import with owners that the guest cannot have. A mount gets root instead, and so does an empty import,
+// because those files belong to whoever has created the checkout.
+func (s *Source) limitOwners() error {
 	for i := range s.files {
 		f := &s.files[i]
-		if max(f.UID, f.GID) > project.MaxOwner || min(f.UID, f.GID) < 0 {
+		err := checkOwners(f)
+		if err == nil {
+			continue
+		}
+		if s.Target.IsImport() && len(s.files) > 1 {
+			return err
+		}
+		f.Attributes = slices.DeleteFunc(f.Attributes, filetree.Attribute.IsACL)
+		if checkOwners(f) != nil {
 			f.UID, f.GID = 0, 0
 			f.Mode &^= fs.ModeSetuid | fs.ModeSetgid
 			s.foreignOwner = f.Path
 		}
 	}
+	return nil
+}
+
+func checkOwners(f *filetree.File) error {
+	if f.HasOwnersUpTo(project.MaxOwner) {
+		return nil
+	}
+	return fmt.Errorf("the entry %.200q has the owner %d:%d, and a guest has no user or group above %d, whether as an owner or in an ACL: "+
+		"pack the files inside their container, or give them one owner with tar --owner=UID --group=GID", f.Path, f.UID, f.GID, project.MaxOwner)
 }
 
 func (s *Source) openArchive() (err error) {
@@ -190,7 +218,7 @@ func (s *Source) openArchive() (err error) {
 		input = s.file
 	}
 	if s.archive, err = filetree.OpenArchive(input, s.Dir); err != nil {
-		return s.invalidArchive(err)
+		return fmt.Errorf("%w; specify a directory, or create the archive with `tar -C DIRECTORY -cf FILE .`", s.invalidArchive(err))
 	}
 	return nil
 }
@@ -204,11 +232,19 @@ func (s *Source) readArchive(visit func(*filetree.File, io.Reader) error) error 
 		}
 	}
 	s.files = nil
-	if err := s.archive.Read(visit); err != nil {
+	err := s.archive.Read(func(f *filetree.File, content io.Reader) error {
+		if err := checkOwners(f); err != nil { // The upload of a stream must not last for hours first.
+			return err
+		}
+		return visit(f, content)
+	})
+	if err == nil {
+		s.files, s.appleDoubles = s.archive.Files, s.archive.AppleDoubles
+		err = s.limitOwners()
+	}
+	if err != nil {
 		return s.invalidArchive(err)
 	}
-	s.files = s.archive.Files
-	s.limitOwners()
 	s.wrapper = s.findWrapper(s.archive.HasTop, s.archive.Absolute)
 	return nil
 }

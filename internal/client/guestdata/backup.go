@@ -59,7 +59,7 @@ type BackupAccess struct {
 }
 
 // Backup asks for a manual backup. If claim is true, the guest first becomes the owner of the
-// contract's repository. Backup returns nil if it does not wait.
+// contract's repository. Backup returns nil if it does not wait. Its error can be a [*FlawError].
 func Backup(ctx context.Context, c *client.Client, g client.DeclaredGuest, claim bool, o *client.DataOptions) (*v1alpha1.Backup, error) {
 	p, err := o.Contracts.DeclaredPair(ctx, g)
 	if err != nil {
@@ -88,10 +88,7 @@ func Backup(ctx context.Context, c *client.Client, g client.DeclaredGuest, claim
 		}
 		// A later request replaces this one, and its backup is at least as recent.
 		if r := compute.Data(p.Current).LastRequest; r != nil && (r.Token == token || r.Token == p.Current.Annotations[key]) {
-			if r.Error != "" {
-				return client.Progress{}, errors.New(printable.Line(r.Error))
-			}
-			return client.Progress{Ready: true}, nil
+			return client.Progress{Ready: r.Error == ""}, errorOf(r)
 		}
 		if transfer, ok := client.TransferOf(p.Current); ok {
 			return transfer, nil
@@ -113,6 +110,23 @@ func Backup(ctx context.Context, c *client.Client, g client.DeclaredGuest, claim
 		o.Warn("the backup is inconsistent, because files changed while it was taken and data.maxPauseSeconds is 0")
 	}
 	return &backup, nil
+}
+
+// FlawError means that a backup was stored, but may not restore the whole service.
+type FlawError struct {
+	BackupID, Message string
+}
+
+func (e *FlawError) Error() string { return e.Message }
+
+func errorOf(r *v1alpha1.BackupRequestResult) error {
+	switch {
+	case r.Error == "":
+		return nil
+	case r.BackupID != "":
+		return &FlawError{r.BackupID, printable.Line(r.Error)}
+	}
+	return errors.New(printable.Line(r.Error))
 }
 
 // allowDrop lets the request with the given token delete damaged backups, if the options say so.

@@ -21,12 +21,6 @@ const (
 	maxNamedMounts       = 10
 )
 
-// systemMounts could be declared as data, but every guest fills them itself.
-var systemMounts = []string{
-	"/etc/localtime", "/etc/timezone", "/etc/os-release", "/etc/lsb-release", "/etc/ssl/certs", "/etc/ca-certificates", "/etc/docker",
-	"/tmp", "/var/cache", "/var/log", "/var/lib/containerd", "/var/lib/dbus", "/var/lib/docker",
-}
-
 // WarnOfUnsavedMounts names the mounts of a Compose project whose files end with the guests of the given contracts.
 // The client must serve the ComputeContracts.
 func WarnOfUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string, warn func(string)) {
@@ -44,7 +38,7 @@ func nameUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployme
 	}
 	paths, err := unsavedMounts(ctx, c, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract})
 	if err != nil {
-		warn(fmt.Sprintf("the guest of %s has not listed its mounts; if a service mounts an absolute path read-only, the files there end with the guest", d.Name))
+		warn(fmt.Sprintf("the guest of %s has not listed its mounts; if a service mounts an absolute path outside data.paths, the files there end with the guest", d.Name))
 		return ""
 	}
 	return nameUserMounts(paths)
@@ -72,8 +66,7 @@ func unsavedMounts(ctx context.Context, c *client.Client, g client.DeclaredGuest
 func nameUserMounts(paths []string) string {
 	var names []string
 	for _, path := range paths {
-		system := slices.ContainsFunc(systemMounts, func(dir string) bool { return project.Within(path, dir) })
-		if !system && v1alpha1.CheckDataPath(path) == nil {
+		if !project.IsSystemMount(path) && v1alpha1.CheckDataPath(path) == nil {
 			names = append(names, strconv.Quote(path))
 		}
 	}

@@ -31,13 +31,6 @@ func TestUpdateWatchesTCPRoutes(t *testing.T) {
 	require.Equal(t, []project.Route{{Host: "www", Port: 80}, {Host: "TCP/11883", Port: 1883, TCP: true}}, watchedRoutes(spec))
 }
 
-func TestOnlyNewFlagsRequireTheNewestRunner(t *testing.T) {
-	for want, source := range map[int]*filecopy.Source{project.TransferVersion: {Dir: "data"}, project.Version: {Replace: true}} {
-		u := &ProjectUpdate{Files: filecopy.Copy{Sources: []*filecopy.Source{source}}}
-		require.Equal(t, want, u.requiredVersion())
-	}
-}
-
 func TestHolesCountOnlyForTheLimitOfTheBackups(t *testing.T) {
 	contract := &v1alpha1.Contract{Data: &v1alpha1.ContractData{}}
 	require.NoError(t, CheckStorage(contract, filecopy.Size{Disk: 1 << 20, Apparent: 40 << 30}))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -20,9 +21,8 @@ import (
 
 // updateInPlace runs the rollout, and waits until the guest's status shows its result.
 func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.ComputeContract, wanted *v1alpha1.Contract) (*client.Deployment, error) {
-	p, r := &liveProject{ProjectUpdate: u, stored: *u.Project, guest: guest, paths: wanted.Data.Paths}, &u.Rollout
-	r.Project = p
-	r.Wanted = project.SecretOf(u.Secret)
+	p, r := u.bind(u.Project.Infra), &u.Rollout
+	p.guest, p.paths = guest, wanted.Data.Paths
 	if u.Project.Secret != nil {
 		p.deployed = u.Project.Secret.Data
 	}
@@ -33,7 +33,6 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 	}
 	err := r.Run(ctx)
 	u.publish(ctx, p.stored.Guest())
-	err = u.verifyFiles(ctx, p.stored.Guest(), err)
 	switch {
 	case r.State == rollout.Unchanged && err == nil:
 		if r.Kind == project.Pull {
@@ -42,7 +41,7 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 		err = p.save(ctx, u.Secret)
 	case err != nil && !r.Applied && r.State != rollout.Switching:
 		err = fmt.Errorf("nothing was changed: %w", err)
-	case err == nil && u.Files.Filled && !r.SkipBackup:
+	case err == nil && r.Files.Fills() && !r.SkipBackup:
 		u.backUpNewData(ctx, p.stored.Guest())
 	}
 	return p.stored.Infra, err
@@ -67,7 +66,6 @@ func (u *ProjectUpdate) publish(ctx context.Context, g client.DeclaredGuest) {
 	if result, err := u.runner.ask(project.Request{Operation: project.Check}, io.Discard); err == nil || result != nil && u.Rollout.Applied {
 		recheck(ctx, u.Options.Contracts, g, result)
 	}
-	u.abandonReplacement()
 }
 
 // liveProject implements rollout.Project.
@@ -80,30 +78,42 @@ type liveProject struct {
 	paths    []string
 }
 
-func (p *liveProject) Ask(ctx context.Context, q project.Request) (*project.Result, error) {
-	result, err := p.ask(ctx, p.stored.Guest(), q)
+// bind connects the rollout to the guest of a deployment.
+func (u *ProjectUpdate) bind(d *client.Deployment) *liveProject {
+	p := &liveProject{ProjectUpdate: u, stored: *u.Project}
+	p.stored.Infra = d
+	u.Rollout.Project, u.Rollout.Wanted = p, project.SecretOf(u.Secret)
+	return p
+}
+
+func (p *liveProject) Ask(ctx context.Context, q project.Request, data func(io.Writer) error) (*project.Result, error) {
+	result, err := p.askWithData(ctx, p.stored.Guest(), q, data)
 	if result == nil {
 		return nil, err
 	}
 	return result, nil
 }
 
-func (p *liveProject) Supply(ctx context.Context) error { return p.supply(ctx, p.stored.Guest()) }
-
-func (p *liveProject) Replacements() []project.Replacement { return p.Files.Replacements() }
+func (p *liveProject) Build(ctx context.Context) error { return p.build(ctx, p.stored.Guest()) }
 
 func (p *liveProject) Review(ctx context.Context, plan *project.Plan) error {
-	if p.runner.version <= project.TransferVersion { // Its plan has no deletions.
-		if err := p.ConfirmDeletions(ctx); err != nil {
-			return err
-		}
-	}
 	return p.ProjectUpdate.Review(ctx, plan)
 }
 
-func (p *liveProject) BackUp(ctx context.Context) (string, error) {
-	return p.backUp(ctx, p.stored.Guest())
+// BackUp is alive for as long as it polls the backup.
+func (p *liveProject) BackUp(ctx context.Context, alive func()) (string, error) {
+	o, last := *p.Options, time.Now()
+	o.Report = func(progress client.Progress) {
+		p.Options.Report(progress)
+		if time.Since(last) > project.PauseLease/10 {
+			alive()
+			last = time.Now()
+		}
+	}
+	return p.backUp(ctx, p.stored.Guest(), &o)
 }
+
+func (p *liveProject) Report(step string) { p.report(step) }
 
 func (p *liveProject) Warn(message string) { p.Options.Warn(printable.Line(message)) }
 

@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/client/hostadmin"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
@@ -30,18 +29,16 @@ type ProjectUpdate struct {
 	// Secret is the data of the Secret to deploy.
 	Secret  map[string][]byte
 	Sources Sources
-	// Files has the large mounts and the imports.
-	Files filecopy.Copy
 	// Complete returns the data of a Secret, given the part of it that the runner reads.
 	Complete func(part map[string][]byte) (map[string][]byte, error)
-	// Rollout has the options of an update in place, and later its result.
+	// Rollout has the options and the files of the update, and later its result.
 	Rollout rollout.Rollout
 	// Log receives the guest's output, which can contain the project's variables.
 	Log io.Writer
 	// Review receives the plan before anything changes. An error cancels the update.
 	Review func(context.Context, *project.Plan) error
-	// ConfirmDeletions compares the mounts in the two Secrets, if the guest cannot tell which files they lose. An error cancels the update.
-	ConfirmDeletions func(context.Context) error
+	// ReviewSecrets takes the place of Review if there is no guest yet, which could have a plan.
+	ReviewSecrets func(context.Context) error
 	// AwaitFirstGuest waits until the guest of a project has its data and its Secret.
 	AwaitFirstGuest func(context.Context, *client.Deployment) (*client.Deployment, error)
 
@@ -58,22 +55,6 @@ func (u *ProjectUpdate) Close() {
 
 func (u *ProjectUpdate) report(step string) { u.Options.Report(client.Progress{Step: step}) }
 
-func (u *ProjectUpdate) secretID() project.SecretID { return project.SecretOf(u.Secret).ID() }
-
-// requiredVersion returns the oldest protocol with which the update works.
-func (u *ProjectUpdate) requiredVersion() int {
-	isRecent := func(s *filecopy.Source) bool { return s.Replace || s.Target.Dir != "" }
-	switch {
-	case slices.ContainsFunc(u.Files.Sources, isRecent):
-		return project.Version
-	case len(u.Files.Sources) > 0:
-		return project.TransferVersion
-	case u.Rollout.Watch > 0:
-		return project.WatchVersion
-	}
-	return project.OldestVersion
-}
-
 func (u *ProjectUpdate) ask(ctx context.Context, g client.DeclaredGuest, q project.Request) (*project.Result, error) {
 	return u.askWithData(ctx, g, q, nil)
 }
@@ -81,14 +62,16 @@ func (u *ProjectUpdate) ask(ctx context.Context, g client.DeclaredGuest, q proje
 // askWithData sends a request to the runner, followed by what data writes unless it is nil. The controller installs the runner
 // before each backup, so this requests a backup if the guest lacks it.
 func (u *ProjectUpdate) askWithData(ctx context.Context, g client.DeclaredGuest, q project.Request, data func(io.Writer) error) (_ *project.Result, err error) {
-	version := u.requiredVersion()
 	if u.runner == nil {
-		u.runner, err = openRunner(ctx, u.Connect, g, version)
+		u.runner, err = openRunner(ctx, u.Connect, g)
 	}
-	if errors.Is(err, errNoRunner) && !u.Options.IsDryRun() {
+	if errors.Is(err, errNoRunner) && u.Options.IsDryRun() {
+		return nil, fmt.Errorf("the guest can show a plan only after its next backup, so first run kubectl infra backup %s", g.Args())
+	}
+	if errors.Is(err, errNoRunner) {
 		u.report("Taking a backup, with which the controller installs the project's runner")
 		_, failed := guestdata.Backup(ctx, u.Client, g, false, u.Options)
-		if u.runner, err = openRunner(ctx, u.Connect, g, version); err != nil {
+		if u.runner, err = openRunner(ctx, u.Connect, g); err != nil {
 			err = errors.Join(err, failed)
 		}
 	}
@@ -97,9 +80,6 @@ func (u *ProjectUpdate) askWithData(ctx context.Context, g client.DeclaredGuest,
 	}
 	if slices.Contains([]project.Operation{project.Stage, project.BuildImages, project.Reuse, project.Send}, q.Operation) {
 		q.HostFree = u.hostFree(ctx, g)
-	}
-	if u.runner.version <= project.TransferVersion { // It would send HTTP requests to a TCP port.
-		q.Routes = slices.DeleteFunc(slices.Clone(q.Routes), func(r project.Route) bool { return r.TCP })
 	}
 	if data != nil {
 		return u.runner.askWithData(q, u.Log, data)
@@ -140,16 +120,12 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *client.Deployment) (_
 	if g.Deployment, err = u.AwaitFirstGuest(ctx, d); err != nil {
 		return nil, err
 	}
-	if u.hasSupplies() {
-		if err := u.supplyFirstGuest(ctx, g); err != nil {
-			return nil, err
-		}
+	u.bind(g.Deployment)
+	err = u.Rollout.Start(ctx, u.hasSupplies())
+	if u.Rollout.Applied {
+		u.publish(ctx, g)
 	}
-	u.report("Starting the project")
-	u.Rollout.Applied = true
-	_, err = u.ask(ctx, g, project.Request{Operation: project.Await, SecretID: u.secretID()})
-	u.publish(ctx, g)
-	if err := u.verifyFiles(ctx, g, err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	u.Close()
@@ -160,38 +136,18 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *client.Deployment) (_
 	return g.Deployment, nil
 }
 
-// supplyFirstGuest completes a revision that the guest already has. That guest may have the data of an earlier one with the same name.
-func (u *ProjectUpdate) supplyFirstGuest(ctx context.Context, g client.DeclaredGuest) error {
-	err := u.supply(ctx, g)
-	if errors.Is(err, filecopy.ErrHasData) {
-		return fmt.Errorf("%w\nThe new guest has that data, and starts no service until you deploy again", err)
-	} else if err != nil {
-		return fmt.Errorf("%w; the guest waits for the next deploy", err)
-	}
-	expect := project.Request{Operation: project.Expect, SecretID: u.secretID()}
-	if replacements := u.Files.Replacements(); len(replacements) > 0 {
-		// No service stops for a revision that cannot run.
-		if _, err := u.ask(ctx, g, project.Request{Operation: project.Stage, Secret: project.SecretOf(u.Secret), Replacements: replacements}); err != nil {
-			return err
-		}
-		live := &liveProject{ProjectUpdate: u, stored: Project{Infra: g.Deployment}}
-		if expect.Backup, err = rollout.PauseAndBackUp(ctx, live, expect.SecretID); err != nil {
-			return err
-		}
-	}
-	_, err = u.ask(ctx, g, expect)
-	return err
-}
-
 func (u *ProjectUpdate) backUpNewData(ctx context.Context, g client.DeclaredGuest) {
-	if _, err := u.backUp(ctx, g); err != nil {
+	if _, err := u.backUp(ctx, g, u.Options); err != nil {
 		u.Options.Warn(fmt.Sprintf("the project works, but %v", err))
 	}
 }
 
-func (u *ProjectUpdate) backUp(ctx context.Context, g client.DeclaredGuest) (id string, _ error) {
-	backup, err := guestdata.Backup(ctx, u.Client, g, false, u.Options)
-	if err != nil {
+// backUp also returns the ID of a backup that has a flaw.
+func (u *ProjectUpdate) backUp(ctx context.Context, g client.DeclaredGuest, o *client.DataOptions) (id string, _ error) {
+	backup, err := guestdata.Backup(ctx, u.Client, g, false, o)
+	if flaw, stored := errors.AsType[*guestdata.FlawError](err); stored {
+		return flaw.BackupID, err
+	} else if err != nil {
 		return "", err
 	}
 	u.report("Backed up as " + view.ShortID(backup.ID))
@@ -208,7 +164,7 @@ func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (
 	}
 	g := u.Project.Guest()
 	guest, err := CheckUpdate(ctx, u.Options.Contracts, g)
-	moving := errors.Is(err, ErrMoving) && u.Project.Has(u.Secret) && !u.Files.HasInstructions() // An earlier run may have begun the move.
+	moving := errors.Is(err, ErrMoving) && u.Project.Has(u.Secret) && !u.Rollout.Files.HasInstructions() // An earlier run may have begun the move.
 	switch {
 	case u.Rollout.ResumeOnly && errors.Is(err, ErrMoving):
 		return nil, err
@@ -230,15 +186,19 @@ func (u *ProjectUpdate) Update(ctx context.Context, wanted *v1alpha1.Contract) (
 	if err != nil {
 		return nil, fmt.Errorf("the project is up to date, but its guest is not: %w", err)
 	}
+	if moving {
+		return result.Deployment, u.checkFilesAfterMove(ctx, result.Deployment)
+	}
 	return result.Deployment, nil
 }
 
 // updateBeforeStart edits the contract first, because its size or host may be why it has no guest.
 func (u *ProjectUpdate) updateBeforeStart(ctx context.Context, wanted *v1alpha1.Contract) (*client.Deployment, error) {
-	if err := u.ConfirmDeletions(ctx); err != nil {
+	if err := u.ReviewSecrets(ctx); err != nil {
 		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
-	p := &liveProject{ProjectUpdate: u, stored: *u.Project, paths: wanted.Data.Paths}
+	p := u.bind(u.Project.Infra)
+	p.paths = wanted.Data.Paths
 	if err := p.save(ctx, u.Secret); err != nil {
 		return nil, err
 	}
@@ -254,20 +214,13 @@ func (u *ProjectUpdate) updateBeforeStart(ctx context.Context, wanted *v1alpha1.
 // Preview has the plan reviewed as far as the guest knows it without a pull. It changes nothing.
 func (u *ProjectUpdate) Preview(ctx context.Context) error {
 	guest, err := CheckUpdate(ctx, u.Options.Contracts, u.Project.Guest())
-	if guest == nil {
+	if err != nil {
 		return err
+	} else if guest == nil {
+		return u.ReviewSecrets(ctx)
 	}
-	result, err := u.ask(ctx, u.Project.Guest(), project.Request{Operation: project.Preview, Secret: project.SecretOf(u.Secret), Replacements: u.Files.Replacements()})
-	if errors.Is(err, errNoRunner) {
-		u.Options.Warn("the guest can show a plan only after its next backup")
-		return nil
-	} else if err != nil {
-		return err
-	}
-	if result.Plan == nil {
-		return errors.New("the guest has returned no plan")
-	}
-	return u.Review(ctx, result.Plan)
+	u.bind(u.Project.Infra)
+	return u.Rollout.Preview(ctx)
 }
 
 // Previous returns the archive for a rollback, and the ID of the backup from before the update that it undoes.

@@ -2,19 +2,16 @@ package projects
 
 import (
 	"context"
-	"errors"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 )
 
 // WatchRestore fails if a project does not work with the data of a backup that other images have written. It returns a
-// *rollout.RunnerError in that case. A runner that is too old for the watch causes no error.
+// *rollout.RunnerError in that case.
 func WatchRestore(ctx context.Context, connect Connect, g client.DeclaredGuest, o *client.DataOptions) error {
-	runner, err := openRunner(ctx, connect, g, project.Version)
-	if errors.Is(err, errNoRunner) {
-		return nil
-	} else if err != nil {
+	runner, err := openRunner(ctx, connect, g)
+	if err != nil {
 		return err
 	}
 	defer runner.Close() //nolint:errcheck // the result is known

@@ -29,18 +29,13 @@ const (
 var errNoRunner = errors.New("the guest lacks the runner that this plugin requires: upgrade infra-apiserver and infra-controller " +
 	"together with the infra-guest next to them; if they are current, their log says why they cannot install it")
 
-// ErrDisconnected means that a request to the runner has no result.
-var ErrDisconnected = errors.New("the connection to the guest has failed")
-
 // runnerSession is a conversation with the runner of a project.
 type runnerSession struct {
 	io.ReadWriteCloser
 	answers *bufio.Scanner
-	// version is that of the runner's protocol.
-	version int
 }
 
-func openRunner(ctx context.Context, connect Connect, g client.GuestRef, version int) (*runnerSession, error) {
+func openRunner(ctx context.Context, connect Connect, g client.GuestRef) (*runnerSession, error) {
 	stream, err := connect(ctx, g, project.SessionCommand)
 	if err != nil {
 		return nil, err
@@ -54,7 +49,7 @@ func openRunner(ctx context.Context, connect Connect, g client.GuestRef, version
 		}
 		err = errNoRunner
 		if greeting.Version != nil {
-			if s.version = *greeting.Version; s.version >= version {
+			if *greeting.Version >= project.Version {
 				return s, nil
 			}
 			break
@@ -71,9 +66,9 @@ func (s *runnerSession) next() (answer project.Answer, _ error) {
 		return answer, nil
 	}
 	if err := s.answers.Err(); err != nil {
-		return answer, fmt.Errorf("%w: %w", ErrDisconnected, err)
+		return answer, fmt.Errorf("%w: %w", rollout.ErrDisconnected, err)
 	}
-	return answer, ErrDisconnected
+	return answer, rollout.ErrDisconnected
 }
 
 // ask sends a request, and copies its log. If the outcome is no success, it also returns a *rollout.RunnerError.
@@ -103,7 +98,7 @@ func (s *runnerSession) askWithData(q project.Request, log io.Writer, write func
 	_ = frames.Flush()                                        // The answer reports a broken connection.
 	_ = s.send(project.Request{Operation: project.Data}, nil) // as above
 	<-answered
-	if err != nil && !errors.Is(err, errAnswered) && !errors.Is(err, ErrDisconnected) {
+	if err != nil && !errors.Is(err, errAnswered) && !errors.Is(err, rollout.ErrDisconnected) {
 		return nil, err
 	}
 	return result, failure
@@ -143,7 +138,7 @@ func (s *runnerSession) send(q project.Request, data []byte) error {
 		_, err = s.Write(data)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrDisconnected, err)
+		return fmt.Errorf("%w: %w", rollout.ErrDisconnected, err)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func TestOnlyTheAnswersToARequestCount(t *testing.T) {
 	t.Parallel()
 	s, err := openRunner(t.Context(), scriptedRunner(fmt.Sprintf("Welcome\n"+`{"version": %d}`, project.Version), `{"request": "earlier", "result": {"outcome": "Succeeded"}}
 		{"request": "ID", "log": "Starting"}
-		{"request": "ID", "result": {"outcome": "Failed", "message": "it has exited"}}`), nil, project.Version)
+		{"request": "ID", "result": {"outcome": "Failed", "message": "it has exited"}}`), nil)
 	require.NoError(t, err)
 	var log strings.Builder
 	_, err = s.ask(project.Request{Operation: project.Await}, &log)
@@ -49,10 +49,10 @@ func TestOnlyTheAnswersToARequestCount(t *testing.T) {
 
 func TestRunnerThatIsMissingOrFloodsIsAnError(t *testing.T) {
 	t.Parallel()
-	_, err := openRunner(t.Context(), scriptedRunner(`{"version": 0}`, ""), nil, project.Version)
+	_, err := openRunner(t.Context(), scriptedRunner(`{"version": 0}`, ""), nil)
 	require.ErrorIs(t, err, errNoRunner)
-	_, err = openRunner(t.Context(), scriptedRunner(strings.Repeat("x", maxAnswerBytes), ""), nil, project.Version)
-	require.ErrorIs(t, err, ErrDisconnected)
+	_, err = openRunner(t.Context(), scriptedRunner(strings.Repeat("x", maxAnswerBytes), ""), nil)
+	require.ErrorIs(t, err, rollout.ErrDisconnected)
 }
 
 func TestARefusalEndsTheData(t *testing.T) {

@@ -1,9 +1,14 @@
 package rollout
 
 import (
+	"errors"
+
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
+
+// ErrDisconnected means that a request to the runner has no result.
+var ErrDisconnected = errors.New("the connection to the guest has failed")
 
 // RunnerError is a result of the runner other than a success. Its message can contain the project's variables.
 type RunnerError struct {

@@ -2,6 +2,9 @@
 //
 // A rollout can end at any step. The guest records an update with the project's data before the Secret changes, so the
 // next rollout finds an unfinished watch or rollback there, and completes it.
+//
+// A deploy calls [Rollout.PlanFiles], packs its revision, and calls [Rollout.Run], or [Rollout.Start] for a new guest.
+// [Rollout.Conclude] is its last step.
 package rollout
 
 import (
@@ -9,8 +12,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
@@ -20,20 +25,22 @@ const rollbackBackupTimeout = 20 * time.Second
 
 // Project is what a rollout reads and changes.
 type Project interface {
-	// Ask sends a request to the runner. It returns an error only if there is no result.
-	Ask(ctx context.Context, q project.Request) (*project.Result, error)
-	// Supply has the guest build the images that it lacks, and sends the files that the Secret does not carry.
-	Supply(ctx context.Context) error
-	// Replacements returns the targets whose data the update discards. Supply can shorten the list.
-	Replacements() []project.Replacement
+	// Ask sends a request to the runner, followed by what data writes unless it is nil. It returns an error only if there is no result.
+	Ask(ctx context.Context, q project.Request, data func(io.Writer) error) (*project.Result, error)
+	// Build has the guest build the images that it lacks.
+	Build(ctx context.Context) error
 	// Review shows the plan. An error cancels the update.
 	Review(ctx context.Context, plan *project.Plan) error
-	BackUp(ctx context.Context) (id string, _ error)
+	// BackUp returns both an ID and an error for a backup that was stored, but has a flaw. While it waits, it calls alive several
+	// times in each project.PauseLease.
+	BackUp(ctx context.Context, alive func()) (id string, _ error)
 	// Confirm fails if the guest can no longer be updated in place, or if someone else has changed the Secret.
 	Confirm(ctx context.Context) error
 	// Write replaces the Secret, unless it has changed since Confirm.
 	Write(ctx context.Context, secret project.Secret) error
 	Warn(message string)
+	// Report shows a step.
+	Report(step string)
 }
 
 // Options are the user's instructions.
@@ -55,6 +62,8 @@ type Options struct {
 type Rollout struct {
 	Options
 	Project Project
+	// Files has the large mounts and the imports.
+	Files filecopy.Copy
 	// Deployed is the present Secret, which Run keeps up to date.
 	Deployed, Wanted project.Secret
 	Routes           []project.Route
@@ -74,42 +83,112 @@ type Rollout struct {
 	plan    *project.Plan
 	// failure is the last result that was no success.
 	failure *project.Result
+	// replaced is the replacement that the guest has reported after the result. succeeded is true if that result was verified.
+	replaced  project.Replaced
+	succeeded bool
 }
 
 // Run returns nil if the result is Unchanged or Updated. For any other result, it returns a [*RunnerError] with the cause.
+// It also fails if a file of the deploy has not arrived.
 func (r *Rollout) Run(ctx context.Context) error {
 	steps := map[State]func(context.Context) error{
 		Observing: r.observe, Resuming: r.resume, Staging: r.stage, BackingUp: r.backUp, Switching: r.update,
 		Starting: r.start, Reverting: r.revert, Restarting: r.watch,
 	}
 	r.facts = facts{kind: r.Kind, unattended: r.Unattended, resumeOnly: r.ResumeOnly}
-	unchanged := r.Deployed.ID() == r.Wanted.ID() && len(r.Project.Replacements()) == 0
+	if err := r.cancelEarlier(ctx); err != nil {
+		return err
+	}
+	unchanged := r.Deployed.ID() == r.Wanted.ID() && len(r.Files.Replacements()) == 0
 	for r.State = first(r.Kind, unchanged); steps[r.State] != nil; r.State = next(r.State, r.facts) {
 		if err := steps[r.State](ctx); err != nil {
 			return err
 		}
 	}
-	if r.State == Unchanged || r.State == Updated {
-		return nil
+	return r.finish(ctx)
+}
+
+// Start waits for the first revision of a guest, which already has the Secret in Wanted. It first sends the images and the files,
+// if there are any. That guest may have the data of an earlier one with the same name.
+func (r *Rollout) Start(ctx context.Context, hasSupplies bool) error {
+	r.State, r.Deployed = Staging, r.Wanted
+	if hasSupplies {
+		if err := r.supplyFirstGuest(ctx); err != nil {
+			return err
+		}
 	}
-	return ErrorOf(r.failure)
+	r.State = Starting
+	r.Project.Report("Starting the project")
+	if err := r.await(ctx, project.Await); err != nil {
+		return err
+	}
+	r.State = afterWatching(r.facts, Updated)
+	return r.finish(ctx)
+}
+
+func (r *Rollout) supplyFirstGuest(ctx context.Context) error {
+	if err := r.cancelEarlier(ctx); err != nil {
+		return err
+	}
+	if err := r.supply(ctx); errors.Is(err, filecopy.ErrHasData) {
+		return fmt.Errorf("%w\nThe new guest has that data, and starts no service until you deploy again", err)
+	} else if err != nil {
+		return fmt.Errorf("%w; the guest waits for the next deploy", err)
+	}
+	replacements := r.Files.Replacements()
+	if len(project.Discarded(replacements)) > 0 {
+		// No service stops for a revision that cannot run.
+		if _, err := r.require(ctx, project.Request{Operation: project.Stage, Secret: r.Wanted, Replacements: replacements}); err != nil {
+			return err
+		}
+		if err := r.pauseAndBackUp(ctx); err != nil {
+			return err
+		}
+	}
+	_, err := r.require(ctx, project.Request{Operation: project.Expect, SecretID: r.Wanted.ID(), Backup: r.Backup, Replacements: replacements})
+	return err
+}
+
+// Preview has the plan reviewed as far as the guest knows it without a pull. It changes nothing.
+func (r *Rollout) Preview(ctx context.Context) error {
+	q := project.Request{Operation: project.Preview, Kind: r.Kind, Secret: r.Wanted, Replacements: r.Files.Replacements(), Arriving: r.Files.Arriving()}
+	if err := r.requirePlan(ctx, q); err != nil {
+		return err
+	}
+	return r.Project.Review(ctx, r.plan)
 }
 
 // require sends a request that must succeed.
 func (r *Rollout) require(ctx context.Context, q project.Request) (*project.Result, error) {
-	result, err := r.Project.Ask(ctx, q)
+	return r.requireWithData(ctx, q, nil)
+}
+
+// requireWithData implements filecopy.Ask.
+func (r *Rollout) requireWithData(ctx context.Context, q project.Request, data func(io.Writer) error) (*project.Result, error) {
+	result, err := r.Project.Ask(ctx, q, data)
 	if err != nil {
 		return nil, err
 	}
 	return result, ErrorOf(result)
 }
 
-func (r *Rollout) observe(ctx context.Context) error {
-	result, err := r.Project.Ask(ctx, project.Request{Operation: project.Check, SecretID: r.Deployed.ID(), Kind: r.Kind})
+func (r *Rollout) requirePlan(ctx context.Context, q project.Request) error {
+	result, err := r.require(ctx, q)
 	if err != nil {
 		return err
 	}
-	report := cmp.Or(result.Report, &projectreport.Report{}) // An earlier runner has none.
+	if r.plan = result.Plan; r.plan == nil {
+		return errors.New("the guest has returned no plan")
+	}
+	return nil
+}
+
+func (r *Rollout) observe(ctx context.Context) error {
+	result, err := r.Project.Ask(ctx, project.Request{Operation: project.Check, SecretID: r.Deployed.ID(), Kind: r.Kind}, nil)
+	if err != nil {
+		return err
+	}
+	report := cmp.Or(result.Report, &projectreport.Report{}) // A guest can send anything.
 	r.works, r.failure = result.Outcome == project.Succeeded, result
 	r.recorded, r.Backup = report.Update, report.Backup
 	if r.resumed { // A guest must not keep the rollout in a loop.
@@ -142,18 +221,15 @@ func (r *Rollout) resume(ctx context.Context) error {
 
 func (r *Rollout) stage(ctx context.Context) error {
 	r.Applied = false
-	if err := r.Project.Supply(ctx); err != nil {
+	if err := r.supply(ctx); err != nil {
 		return err
 	}
-	result, err := r.require(ctx, project.Request{
+	err := r.requirePlan(ctx, project.Request{
 		Operation: project.Stage, Secret: r.Wanted, Kind: r.Kind, Pull: r.Pull, Retry: r.Retry, Unattended: r.Unattended, Routes: r.Routes,
-		Replacements: r.Project.Replacements(),
+		Replacements: r.Files.Replacements(),
 	})
 	if err != nil {
 		return err
-	}
-	if r.plan = result.Plan; r.plan == nil {
-		return errors.New("the guest has returned no plan")
 	}
 	r.newImages = r.plan.ChangesImage()
 	if len(r.plan.Skipped) > 0 {
@@ -168,42 +244,25 @@ func (r *Rollout) backUp(ctx context.Context) (err error) {
 	if err := r.Project.Review(ctx, r.plan); err != nil {
 		return err
 	}
-	if len(r.Project.Replacements()) > 0 {
-		r.Backup, err = PauseAndBackUp(ctx, r.Project, r.Wanted.ID())
-		return err
+	if len(project.Discarded(r.Files.Replacements())) > 0 {
+		return r.pauseAndBackUp(ctx)
 	}
 	if r.SkipBackup {
 		return nil
 	}
 	if r.Kind != project.Rollback {
-		if r.Backup, err = r.Project.BackUp(ctx); err != nil {
+		if r.Backup, err = r.Project.BackUp(ctx, func() {}); err != nil {
 			return fmt.Errorf("%w; to deploy without a backup, add --skip-backup", err)
 		}
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, rollbackBackupTimeout)
 	defer cancel()
-	if r.Backup, err = r.Project.BackUp(limited); err != nil {
+	if r.Backup, err = r.Project.BackUp(limited, func() {}); err != nil {
+		r.Backup = ""
 		r.Project.Warn("the rollback continues without a new backup, because " + err.Error())
 	}
 	return ctx.Err()
-}
-
-// PauseAndBackUp stops the services whose data a revision replaces, and returns the ID of a backup that has all their writes.
-// They start again if the session ends before project.Expect.
-func PauseAndBackUp(ctx context.Context, p Project, revision project.SecretID) (string, error) {
-	result, err := p.Ask(ctx, project.Request{Operation: project.Pause, SecretID: revision, Replacements: p.Replacements()})
-	if err != nil {
-		return "", err
-	}
-	if err := ErrorOf(result); err != nil {
-		return "", err
-	}
-	backup, err := p.BackUp(ctx)
-	if err != nil {
-		return "", fmt.Errorf("%w; no data is replaced without a backup, and the stopped services start again", err)
-	}
-	return backup, nil
 }
 
 func (r *Rollout) update(ctx context.Context) error { return r.switchTo(ctx, r.Wanted, r.Kind) }
@@ -217,9 +276,13 @@ func (r *Rollout) switchTo(ctx context.Context, secret project.Secret, kind proj
 	if err := r.Project.Confirm(ctx); err != nil {
 		return err
 	}
-	result, err := r.require(ctx, project.Request{
+	q := project.Request{
 		Operation: project.Expect, SecretID: secret.ID(), Kind: kind, Backup: r.Backup, Watch: r.Watch, StartTimeout: r.StartTimeout, Routes: r.Routes,
-	})
+	}
+	if kind != project.Revert {
+		q.Replacements = r.Files.Replacements()
+	}
+	result, err := r.require(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -242,7 +305,7 @@ func (r *Rollout) watch(ctx context.Context) error { return r.await(ctx, project
 // await returns an error if the result says nothing about the revision.
 func (r *Rollout) await(ctx context.Context, operation project.Operation) error {
 	r.Applied = true
-	result, err := r.Project.Ask(ctx, project.Request{Operation: operation, SecretID: r.Deployed.ID()})
+	result, err := r.Project.Ask(ctx, project.Request{Operation: operation, SecretID: r.Deployed.ID()}, nil)
 	if err != nil {
 		return err
 	}

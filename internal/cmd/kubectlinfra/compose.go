@@ -47,17 +47,19 @@ func newCompose(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// guardCompose warns of the commands that do not do what they would on the user's computer, and asks before one deletes data.
+// guardCompose refuses the commands that would not do what they do on the user's computer, and asks before one deletes data.
 func (s Streams) guardCompose(ctx context.Context, name string, args []string) error {
 	switch command := project.ParseComposeArgs(args); {
+	case command.Enabled("h", "help"):
 	case command.Verb == "down" && command.Enabled("v", "volume", "volumes"):
 		fmt.Fprintf(s.Err, "Warning: this deletes the project's volumes, with all writes since the last backup. To save them first, run: kubectl infra backup %s\n", name)
 		return s.askToContinue(ctx, "the volumes are kept")
 	case command.Verb == "cp" && !slices.Contains(command.Operands, "-"):
-		fmt.Fprintf(s.Err, "Warning: cp copies between a container and the guest, not your computer. To get a file from the guest, run: kubectl infra scp %s:FILE .\n", name)
+		return fmt.Errorf("cp would use the files of the guest, and not those of your computer, so pipe a tar archive instead:\n"+
+			"  kubectl infra compose %s cp SERVICE:PATH - | tar -xf -\n  tar -cf - FILE | kubectl infra compose %[1]s cp - SERVICE:DIRECTORY", name)
 	case command.Verb == "up" && command.Enabled("V", "renew-anon-volumes"):
-		fmt.Fprintf(s.Err, "Warning: --renew-anon-volumes has no effect, because the guest names these volumes to keep their data. "+
-			"To renew one, remove its container, run `kubectl infra exec %s -- docker volume rm VOLUME`, and deploy again.\n", name)
+		return fmt.Errorf("--renew-anon-volumes would have no effect, because the guest names these volumes to keep their data: omit the flag; "+
+			"to renew one, remove its container, run `kubectl infra exec %s -- docker volume rm VOLUME`, and deploy again", name)
 	}
 	return nil
 }

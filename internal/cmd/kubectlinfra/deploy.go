@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/client/checkout"
 	"socialweb.computer/infra-apiserver/internal/client/projects"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/compose"
@@ -30,10 +31,11 @@ type deployOptions struct {
 	// createOptions has the flags that describe the guest.
 	createOptions
 	compose.Options
-	registryAuth                           string
-	skipped, imports, importDirs, replaced []string
-	pull, build, rollback, yes, stopFirst  bool
-	rollout                                rollout.Options
+	instructions                          checkout.Instructions
+	registryAuth                          string
+	accepted                              []string
+	pull, build, rollback, yes, stopFirst bool
+	rollout                               rollout.Options
 }
 
 // newDeploy returns `kubectl infra deploy`.
@@ -80,12 +82,14 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringArrayVar(&o.EnvFiles, "env-file", nil, "File with the project's variables. You can repeat the flag. Defaults to .env.")
 	flags.StringArrayVar(&o.Profiles, "profile", nil, `Profile whose services also run. You can repeat the flag. "" selects none.`)
 	flags.StringVar(&o.registryAuth, "registry-auth", "", `Docker's config.json with the passwords for private images. "" removes the passwords.`)
-	flags.StringArrayVar(&o.skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
-	flags.StringArrayVar(&o.imports, "import", nil, "Fill a named volume or an absolute mount that has no data: VOLUME=SOURCE, where SOURCE is a directory, "+
+	flags.StringArrayVar(&o.instructions.Skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
+	flags.StringArrayVar(&o.instructions.Imports, "import", nil, "Fill a named volume or an absolute mount that has no data: VOLUME=SOURCE, where SOURCE is a directory, "+
 		"a tar file that may be compressed with gzip, Zstandard or bzip2, or - for the standard input. You can repeat the flag. It is not remembered.")
-	flags.StringArrayVar(&o.importDirs, "import-dir", nil, `Import only one directory of a source: VOLUME=DIRECTORY, where "." is all of it. You can repeat the flag.`)
-	flags.StringArrayVar(&o.replaced, "replace-data", nil, "Volume or mounted path whose data in the guest is discarded for your import or your copy. "+
+	flags.StringArrayVar(&o.instructions.ImportDirs, "import-dir", nil, `Import only one directory of a source: VOLUME=DIRECTORY, where "." is all of it. You can repeat the flag.`)
+	flags.StringArrayVar(&o.instructions.Replaced, "replace-data", nil, "Volume or mounted path whose data in the guest is discarded for your import or your copy. "+
 		"The command first stops the services that use it, and takes a backup. You can repeat the flag. It is not remembered.")
+	flags.StringArrayVar(&o.accepted, "accept", nil, "Accept what is refused if nobody can be asked: lost-variable=VARIABLE, empty-service=SERVICE or "+
+		"other-project=NAME. You can repeat the flag, or separate names with commas. It is not remembered.")
 	flags.BoolVar(&o.pull, "pull", false, "Pull every tag again, including those of base images, and pin the images that it now names. "+
 		"With NAME, and without a Compose file in the current directory, this uses the deployed project, and builds nothing.")
 	o.addRolloutFlags(flags)
@@ -96,11 +100,12 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, `Published TCP port that anyone can reach, such as 80 or http=8080. The host chooses the public port. You can repeat the flag. "" closes all.`)
 	flags.StringVar(&o.from, "from", "", `Start a new project with the data of a backup: NAME@ID, where ID can be "latest".`)
 	flags.BoolVar(&o.stopFirst, "stop-first", false, "In a move or a restore, end the old guest before the new one starts if the host has no room for both.")
-	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask for confirmation. A rollback then keeps the present data, and a large mount keeps the files that your copy lacks.")
+	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask for confirmation. This does not replace --accept. A rollback then keeps the present data, and a large mount keeps the files that your copy lacks.")
 	flags.DurationVar(&o.timeout, "timeout", time.Hour, "How long to wait until the project works. Without this flag, the time starts again while data is uploaded.")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
 	flags.StringVarP(&o.output, "output", "o", "", "With --dry-run, print the Secret and the Infra. One of: (json, yaml).")
 	completeFlag(cmd, "output", oneOf("json", "yaml"))
+	completeFlag(cmd, "accept", cobra.NoFileCompletions)
 	completeFlag(cmd, "from", cobra.NoFileCompletions)
 	completeFlag(cmd, "profile", cobra.NoFileCompletions)
 	o.dryRun.addFlagWithOptionalValue(cmd)
@@ -118,6 +123,8 @@ func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
 		return usage(cmd, "invalid name %q: use at most 63 lower case letters, digits and '-'; to name a file, use -f", args[0])
 	case !slices.Contains([]string{"", "json", "yaml"}, o.output) || o.output != "" && o.dryRun == dryRunNone:
 		return usage(cmd, "invalid --output %q: use json or yaml, together with --dry-run", o.output)
+	case o.pull && o.from != "":
+		return usage(cmd, "--pull cannot be combined with --from, because a copy starts with the images of its backup: deploy it again with --pull")
 	case len(args) == 1:
 		o.Name = args[0]
 	}
@@ -126,7 +133,7 @@ func (o *deployOptions) validate(cmd *cobra.Command, args []string) error {
 			return usage(cmd, "--rollback cannot be combined with --%s", name)
 		}
 	}
-	return cmp.Or(o.checkTimeout(cmd), o.checkImports(cmd), o.checkReplacements(cmd), o.completeRollout(cmd))
+	return cmp.Or(o.checkTimeout(cmd), o.checkImports(cmd), o.checkReplacements(cmd), o.completeInstructions(cmd), o.completeRollout(cmd))
 }
 
 // deployRun is one run of `kubectl infra deploy`.
@@ -152,13 +159,13 @@ type deployRun struct {
 	// transfers are those of the revision to deploy.
 	transfers project.Transfers
 
-	update *projects.ProjectUpdate
+	checkout *checkout.Checkout
+	update   *projects.ProjectUpdate
 	// log receives the guest's output. With --quiet, heldLog keeps it for a failure.
 	log     *redact.Writer
 	heldLog bytes.Buffer
 	// backupToRestore is the backup from before the update that a rollback undoes, or "".
 	backupToRestore string
-	losesVariables  bool
 	// disturbed is true if a service that the user has stopped prevents a verdict.
 	disturbed bool
 }
@@ -173,7 +180,7 @@ func (r *deployRun) run(ctx context.Context) error {
 	}
 	r.before, r.update = r.stored.Infra, r.newUpdate()
 	defer r.update.Close()
-	defer r.update.Files.Close()
+	defer r.update.Rollout.Files.Close()
 	if err := r.pack(ctx); err != nil {
 		return r.explain(ctx, err)
 	}
@@ -184,10 +191,12 @@ func (r *deployRun) run(ctx context.Context) error {
 			r.log.Add(p.Builds[i].Secrets)
 		}
 	}
-	if err := r.checkFirstData(ctx, wanted); err != nil {
+	if err := r.checkNewData(ctx, wanted); err != nil {
 		return err
 	}
-	r.warnOfUnusedPorts(wanted)
+	if err := r.checkPorts(wanted); err != nil {
+		return err
+	}
 	if r.dryRun != dryRunNone {
 		return r.preview(ctx, wanted)
 	}
@@ -264,7 +273,7 @@ func (r *deployRun) connect(ctx context.Context) error {
 	if r.options, err = r.factory.dataOptions(c, r.Streams, r.steps); err != nil {
 		return err
 	}
-	r.client, r.options.Wait, r.options.StopFirst = c, true, r.stopFirst
+	r.client, r.options.Wait, r.options.StopFirst, r.options.DryRun = c, true, r.stopFirst, string(r.dryRun)
 	r.options.Confirm = func(ctx context.Context, consequences string) error {
 		if r.yes || !prompt.IsTerminal(r.In) {
 			return nil

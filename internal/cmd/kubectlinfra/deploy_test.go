@@ -1,7 +1,9 @@
 package kubectlinfra
 
 import (
+	"archive/tar"
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -43,7 +45,8 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	p.refuses(t, "--guests=container", deploy)
 	p.refuses(t, "there is no project blog", "deploy blog --rollback")
 	p.refuses(t, `--skip-mount "./data"`, deploy+" --skip-mount ./data")
-	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run=server")...).out, "blog created (server dry run)")
+	p.refuses(t, "--guests=container", deploy+" --dry-run=server")
+	p.refuses(t, "no service publishes the public port 80", deploy+" --port=80")
 	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run -o yaml")...).err, "cannot run Docker")
 	require.Empty(t, k.Run(t, "get", "infras,secrets", "-o", "name"))
 
@@ -65,7 +68,10 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	write(`web: {image: nginx, environment: {KEY: "${KEY}"}}`)
 	apply("")
 	require.NoError(t, os.Remove(env))
-	p.refuses(t, "has values for KEY, which are not set now", deploy)
+	for _, flag := range []string{"", " --yes", " --dry-run -o yaml", " --accept=lost-variable=OTHER"} {
+		p.refuses(t, "add --accept 'lost-variable=KEY'", deploy+flag)
+	}
+	apply("--accept=lost-variable=KEY")
 
 	write(`web: {image: nginx, volumes: ["/srv/new:/a"]}`)
 	p.change(t, "blog", func(o *v1alpha1.Infra) {
@@ -89,6 +95,10 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	apply("")
 	require.NoError(t, os.Remove(dir+"/conf/site.key"))
 	p.refuses(t, `that Git ignores: "site.key"`, deploy)
+	p.refuses(t, `that Git ignores: "site.key"`, deploy+" --dry-run=server")
+
+	write(`web: {image: nginx, volumes: ["db:/db"]}}, volumes: {db: {external: true}`)
+	p.refuses(t, "add --import 'db=SOURCE'", deploy+" new --dry-run")
 
 	write(`web: {image: nginx, volumes: ["/srv/new:/a"]}`)
 	apply("--import /srv/new=" + filepath.Dir(file))
@@ -100,8 +110,6 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	write("web: {image: caddy}")
 	version := k.Run(t, "get", "secret/blog-compose", "-o", "jsonpath={.metadata.resourceVersion}")
 	p.refuses(t, "nothing was changed: blog is stopped", deploy)
-	p.refuses(t, "web runs nginx instead of caddy", deploy+" blog --pull")
-	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run")...).err, "these files replace it")
 	skipped := p.do(t.Context(), "deploy", "blog", "--unattended")
 	require.Zero(t, skipped.code, skipped.err)
 	require.Contains(t, skipped.out, "blog skipped")
@@ -114,7 +122,10 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	require.Empty(t, p.do(t.Context(), "deploy", "blog", "--unattended", "--timeout=5m", "--rollback-on-failure=2m").err)
 	require.Contains(t, p.do(t.Context(), "deploy", "blog", "--rollback-on-failure", "30m").err, "--rollback-on-failure=5m")
 	write("other: {image: caddy}")
-	p.refuses(t, "the project blog has other services (web)", deploy)
+	for _, flag := range []string{"", " blog --yes", " blog --pull"} {
+		p.refuses(t, "add --accept 'other-project=blog'", deploy+flag)
+	}
+	p.refuses(t, "blog is stopped", deploy+" --accept=other-project=blog")
 	require.Equal(t, version, k.Run(t, "get", "secret/blog-compose", "-o", "jsonpath={.metadata.resourceVersion}"))
 
 	p.create(t, "plain", contracts("a")...)
@@ -123,16 +134,18 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	p.refuses(t, "the Secret default/taken-compose exists", deploy+" taken")
 }
 
-func TestComposeWarnsOfCommandsThatDifferInAGuest(t *testing.T) {
+func TestComposeGuardsTheCommandsThatDifferInAGuest(t *testing.T) {
 	t.Parallel()
+	const warning = "^Warning: .*backup blog\n<nil>$"
 	for command, want := range map[string]string{
-		"down -v": "backup blog", "--profile all down --volumes": "backup blog", "down -vt 1": "backup blog", "cp db:/dump .": "scp blog:", "up -dV": "volume rm",
-		"down --remove-orphans": "^$", "exec db cp -v a b": "^$", "cp db:/dump -": "^$",
-		"down --volume": "backup blog", "down -vh=false": "backup blog", "down --volumes=0": "^$", "down -v=false": "^$",
+		"down -v": warning, "--profile all down --volumes": warning, "down -vt 1": warning, "down --volume": warning, "down -vh=false": warning,
+		"cp db:/dump .": "^cp would use the files of the guest", "up -dV": "^--renew-anon-volumes would have no effect",
+		"down --remove-orphans": "^<nil>$", "exec db cp -v a b": "^<nil>$", "cp db:/dump -": "^<nil>$", "cp --help": "^<nil>$",
+		"down --volumes=0": "^<nil>$", "down -v=false": "^<nil>$",
 	} {
 		var messages strings.Builder
-		require.NoError(t, Streams{Err: &messages}.guardCompose(t.Context(), "blog", strings.Fields(command)))
-		require.Regexp(t, want, messages.String(), command)
+		err := Streams{Err: &messages}.guardCompose(t.Context(), "blog", strings.Fields(command))
+		require.Regexp(t, want, messages.String()+fmt.Sprint(err), command)
 	}
 }
 
@@ -181,6 +194,8 @@ func TestDeployChecksTheDataBeforeItCreatesAGuest(t *testing.T) {
 		"--import=db=DIR/missing":                "check the path",
 		"--import=db=DIR/compose.yaml":           "it is not a tar archive",
 		"--import=db=-":                          "it is empty",
+		"--accept=everything":                    "use lost-variable=VARIABLE",
+		"--pull --from=blog@latest":              "--pull cannot be combined with --from",
 	} {
 		var messages strings.Builder
 		args := []string{"--kubeconfig", os.DevNull, "--server", down.URL, "deploy", "--dry-run", "-f", dir + "/compose.yaml"}
@@ -188,4 +203,19 @@ func TestDeployChecksTheDataBeforeItCreatesAGuest(t *testing.T) {
 		Run(t.Context(), args, Streams{In: strings.NewReader(""), Out: &messages, Err: &messages, Clock: clock.RealClock{}})
 		require.Contains(t, messages.String(), want, flags)
 	}
+}
+
+func TestDryRunReadsAnImportFromAPipe(t *testing.T) {
+	t.Parallel()
+	down := httptest.NewServer(nil)
+	down.Close()
+	file := filepath.Join(t.TempDir(), "compose.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(`{name: blog, volumes: {db: {}}, services: {web: {image: nginx, volumes: ["db:/db"]}}}`), 0o600))
+	var archive bytes.Buffer
+	entries := tar.NewWriter(&archive)
+	require.NoError(t, errors.Join(entries.WriteHeader(&tar.Header{Name: strings.Repeat("d/", 600) + "file"}), entries.Close()))
+	var messages strings.Builder
+	args := []string{"--kubeconfig", os.DevNull, "--server", down.URL, "deploy", "--dry-run", "-f", file, "--import=db=-"}
+	require.Equal(t, 1, Run(t.Context(), args, Streams{In: &archive, Out: &messages, Err: &messages, Clock: clock.RealClock{}}))
+	require.Contains(t, messages.String(), "levels of directories, which no backup holds")
 }

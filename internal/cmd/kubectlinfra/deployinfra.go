@@ -117,7 +117,6 @@ func (r *deployRun) checkHosts(ctx context.Context, contract *v1alpha1.Contract)
 // preview prints the result of a dry run.
 func (r *deployRun) preview(ctx context.Context, wanted *client.Deployment) (err error) {
 	if r.dryRun == dryRunServer {
-		r.options.DryRun = string(dryRunServer)
 		if r.stored.Infra == nil {
 			_, err = provision.Create(ctx, r.client, wanted, true)
 		} else {
@@ -136,7 +135,9 @@ func (r *deployRun) preview(ctx context.Context, wanted *client.Deployment) (err
 		}
 	}
 	if r.client != nil && r.stored.Infra == nil {
-		if err := r.checkHosts(ctx, &wanted.Spec.Contracts[0]); err != nil {
+		if err := r.checkHosts(ctx, &wanted.Spec.Contracts[0]); err != nil && r.dryRun == dryRunServer {
+			return err
+		} else if err != nil { // The output may be meant for another server.
 			r.warn("%v", err)
 		}
 	}

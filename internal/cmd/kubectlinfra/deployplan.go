@@ -2,13 +2,11 @@ package kubectlinfra
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
-	"socialweb.computer/infra-apiserver/internal/util/prompt"
 )
 
 // maxPlanLines limits each list of a plan, which comes from the guest.
@@ -16,10 +14,10 @@ const maxPlanLines = 200
 
 func planLine(text string) string { return printable.Line(printable.Truncate(text, 1000)) }
 
-// review shows a plan. At a terminal, it asks before data or a variable is left behind.
+// review shows a plan, and returns an error if the update must not happen.
 func (r *deployRun) review(ctx context.Context, plan *project.Plan) error {
 	r.steps.show("")
-	replacements := r.update.Files.Replacements()
+	replacements := project.Discarded(r.update.Rollout.Files.Replacements())
 	if len(plan.Changes)+len(replacements) == 0 {
 		fmt.Fprintln(r.hints(), "Plan: no container is recreated")
 	} else {
@@ -39,16 +37,7 @@ func (r *deployRun) review(ctx context.Context, plan *project.Plan) error {
 			r.warn("%s", planLine(warning))
 		}
 	}
-	if err := r.confirmDeletions(ctx, plan.Deletions); err != nil {
-		return err
-	}
-	if len(plan.LeftBehind) > 0 && r.pull && r.dryRun == dryRunNone && !r.yes && !prompt.IsTerminal(r.In) {
-		return errors.New("the pull would leave data behind: to accept that, deploy with --pull --yes")
-	}
-	if len(plan.LeftBehind) == 0 && !r.losesVariables || r.yes || r.dryRun != dryRunNone || !prompt.IsTerminal(r.In) {
-		return nil
-	}
-	return r.askToContinue(ctx, "the project keeps running as it is")
+	return r.checkout.Review(ctx, plan)
 }
 
 func describeChange(c project.Change) string {

@@ -22,15 +22,21 @@ func (r *deployRun) warnOfClosedPorts(was, is []v1alpha1.ContractPort) {
 	}
 }
 
-// warnOfUnusedPorts names the routes and the public ports that lead to no service.
-func (r *deployRun) warnOfUnusedPorts(d *client.Deployment) {
+// checkPorts refuses a new public port that leads to no service. It only warns of the earlier ones and of the routes, because
+// a pipeline must be able to remove a service.
+func (r *deployRun) checkPorts(d *client.Deployment) error {
 	if r.project == nil || r.project.UsesHostNetwork {
-		return
+		return nil
 	}
 	for _, port := range d.Declared(client.GuestContract).Ports {
-		if !slices.ContainsFunc(r.project.Ports, func(p compose.Port) bool { return p.Number == port.Port && !p.Loopback }) {
-			r.warn("port %d is public, but no service publishes it beyond the loopback interface: correct --port, which is 8080 for \"8080:80\"", port.Port)
+		if slices.ContainsFunc(r.project.Ports, func(p compose.Port) bool { return p.Number == port.Port && !p.Loopback }) {
+			continue
 		}
+		unused := fmt.Errorf("no service publishes the public port %d beyond the loopback interface: correct --port, which is 8080 for \"8080:80\"", port.Port)
+		if r.before == nil || !slices.ContainsFunc(r.before.Declared(client.GuestContract).Ports, func(p v1alpha1.ContractPort) bool { return p.Port == port.Port }) {
+			return unused
+		}
+		r.warn("%v", unused)
 	}
 	for _, route := range d.Spec.Routes {
 		if route.Contract == client.GuestContract && !slices.ContainsFunc(r.project.Ports, func(p compose.Port) bool { return p.Number == route.Port }) {
@@ -43,6 +49,7 @@ func (r *deployRun) warnOfUnusedPorts(d *client.Deployment) {
 				route.Listen, route.Port, r.args())
 		}
 	}
+	return nil
 }
 
 // printPorts says how to reach each port of the project.

@@ -39,8 +39,8 @@ func (r *deployRun) newUpdate() *projects.ProjectUpdate {
 	}
 	return &projects.ProjectUpdate{
 		Client: r.client, Options: r.options, Project: r.stored, Connect: connectWithSSH(r.client, r.log),
-		Log: r.log, Review: r.review, AwaitFirstGuest: r.awaitFirstGuest, Complete: r.complete, Rollout: rollout.Rollout{Options: r.rollout},
-		Files: filecopy.Copy{User: copyingUser{r}},
+		Log: r.log, Review: r.review, AwaitFirstGuest: r.awaitFirstGuest, Complete: r.complete,
+		Rollout: rollout.Rollout{Options: r.rollout, Files: filecopy.Copy{User: copyingUser{r}}},
 	}
 }
 
@@ -64,7 +64,7 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 		return err
 	} else if err != nil {
 		err = r.explain(ctx, err)
-		r.printWayBack(ctx, wanted)
+		r.conclude(ctx, true)
 		return r.withRestoreAdvice(err)
 	}
 	if err := r.log.Flush(); err != nil {
@@ -80,7 +80,7 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 		r.warn("%s", warning)
 	}
 	r.warnOfRecovery(ctx, g)
-	r.printWayBack(ctx, d)
+	r.conclude(ctx, false)
 	return r.offerRestore(ctx, g)
 }
 
@@ -129,7 +129,7 @@ func (r *deployRun) explain(ctx context.Context, err error) error {
 	if state == rollout.Reverting {
 		err = fmt.Errorf("the update has failed, and was not rolled back: %w", err)
 	}
-	if errors.Is(err, projects.ErrDisconnected) && r.update.Rollout.Applied {
+	if errors.Is(err, rollout.ErrDisconnected) && r.update.Rollout.Applied {
 		return fmt.Errorf("%w; %s", err, r.resumeAdvice())
 	} else if !answered {
 		return err

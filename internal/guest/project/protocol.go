@@ -7,17 +7,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
 )
 
-// These are versions of the protocol.
-const (
-	// Version increases whenever a plugin requires more of the runner.
-	Version = 5
-	// TransferVersion is enough for a transfer that replaces no data, and imports only into volumes.
-	TransferVersion = 4
-	// WatchVersion is enough for an update without a transfer.
-	WatchVersion = 3
-	// OldestVersion is enough for an update that also has no Watch.
-	OldestVersion = 2
-)
+// Version is that of the protocol. It increases whenever a plugin requires more of the runner.
+const Version = 6
 
 // SessionCommand is the shell command that starts a session. Each line of its input is a Request, and each line
 // of its output is an Answer. The first Answer has only the runner's version, which is 0 if there is no runner.
@@ -31,11 +22,11 @@ const (
 	// Check succeeds if the guest has the Secret that SecretID names, and that revision works. It always returns a Report.
 	// With the Kind Deploy, a success also ends the warning about a rollback.
 	Check Operation = "Check"
-	// Preview returns the Plan for Secret as far as it is known without a pull. It changes nothing.
+	// Preview returns the Plan for Secret as far as it is known without a pull. It takes the targets in Arriving for sent, and changes nothing.
 	Preview Operation = "Preview"
 	// Stage validates Secret, pulls its images, and returns the Plan. It changes nothing that runs.
 	Stage Operation = "Stage"
-	// Expect records Kind, Backup, Watch and Routes, and asks for a new attempt as soon as the guest has the Secret that SecretID names.
+	// Expect records Kind, Backup, Watch, Routes and Replacements, and asks for a new attempt as soon as the guest has the Secret that SecretID names.
 	Expect Operation = "Expect"
 	// Await returns the outcome of that attempt. Without Expect, any attempt for SecretID counts.
 	Await Operation = "Await"
@@ -141,6 +132,9 @@ type Request struct {
 	// Replace is true if the user has named the Target, so that its data may be discarded.
 	Replace      bool          `json:"replace,omitempty"`
 	Replacements []Replacement `json:"replacements,omitempty"`
+	Replaced     Replaced      `json:"replaced,omitzero"`
+	// Arriving has the keys of targets.
+	Arriving []string `json:"arriving,omitempty"`
 }
 
 // Answer is a message from the runner. A request gets any number of answers with a Log, and then one with a Result.
@@ -182,6 +176,11 @@ type Result struct {
 	Report     *projectreport.Report `json:"report,omitempty"`
 	Holding    Holding               `json:"holding,omitzero"`
 	Difference Difference            `json:"difference,omitzero"`
+	Replaced   Replaced              `json:"replaced,omitzero"`
+	// Kept has the mounts, below Root, that lack the files of the active revision, because they are data.
+	Kept []string `json:"kept,omitempty"`
+	// Substitution says why an earlier revision runs instead of the deployed one, if it does.
+	Substitution string `json:"substitution,omitempty"`
 	// Digest identifies the files that Seal has accepted.
 	Digest string `json:"digest,omitempty"`
 	// Disturbed is true if Watch was Interrupted because the user has stopped a service.
@@ -199,6 +198,10 @@ type Plan struct {
 	Details []string `json:"details,omitempty"`
 	// Deletions lists the small mounts that lose files.
 	Deletions []Deletion `json:"deletions,omitempty"`
+	// Unapplied lists the small mounts that stay as they are in the guest, although the user's copy has changed.
+	Unapplied []Unapplied `json:"unapplied,omitempty"`
+	// Stranded lists the services that would start without their data. A rollback has neither these nor Unapplied.
+	Stranded []Stranded `json:"stranded,omitempty"`
 	// Skipped names the services that keep their images, because the newer ones were rolled back.
 	Skipped []string `json:"skipped,omitempty"`
 	// LeftBehind describes the data that no service uses after the update, and how to keep using it.
@@ -213,6 +216,22 @@ type Deletion struct {
 	// Names are relative to the mount, and need not be valid UTF-8. A very long list has fewer than Count.
 	Names [][]byte `json:"names"`
 	Count int      `json:"count"`
+}
+
+// Unapplied compares the user's copy of a mount with the copy in the active revision. It omits the changes that the guest already has.
+type Unapplied struct {
+	// Deletion has the files that the user's copy has lost.
+	Deletion
+	// Edited is a file that the user has added or changed, or "".
+	Edited string `json:"edited,omitempty"`
+}
+
+// Stranded is a service whose data stays in a place that it no longer mounts.
+type Stranded struct {
+	// Service is the name in the new revision.
+	Service string `json:"service"`
+	// Message names the place, and says how to keep using it.
+	Message string `json:"message"`
 }
 
 // Action is what happens to the containers of a service.

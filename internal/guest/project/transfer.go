@@ -26,25 +26,6 @@ const (
 	Seal Operation = "Seal"
 )
 
-// To replace data, a transfer has Replace, and Pause and a backup precede Expect. The switch then discards the data.
-const (
-	// Reuse precedes Send, and is followed by the same list as Offer. It copies the target's files that may be the listed ones
-	// to the spool, which needs up to Room bytes.
-	Reuse Operation = "Reuse"
-	// Pause stops the services that use the Replacements of SecretID. They start again if the session ends before Expect.
-	Pause Operation = "Pause"
-	// Acknowledge says that the user has seen the backups of the last replacement, or has run another deploy since.
-	// Until then, a Holding has Replaced.
-	Acknowledge Operation = "Acknowledge"
-)
-
-// Replacement names a target whose data is discarded. A Target with the Version 0 is a small mount, which the Secret carries.
-type Replacement struct {
-	Target Target `json:"target"`
-	// Digest identifies the new files.
-	Digest string `json:"digest,omitempty"`
-}
-
 // TransfersFile is the file of a project's archive that contains Transfers. It is absent if they are empty.
 const TransfersFile = "transfers.json"
 
@@ -162,8 +143,6 @@ type Holding struct {
 	Changed string `json:"changed,omitempty"`
 	// Contents is set for an import, and if the request has Replace.
 	Contents Contents `json:"contents,omitzero"`
-	// Replaced is set until the user has seen the result of a replacement.
-	Replaced Replaced `json:"replaced,omitzero"`
 }
 
 // Contents summarizes the files of a target.
@@ -171,13 +150,8 @@ type Contents struct {
 	Files      int       `json:"files"`
 	Bytes      int64     `json:"bytes"`
 	ModifiedAt time.Time `json:"modifiedAt"`
-}
-
-// Replaced describes the last replacement of a target's data.
-type Replaced struct {
-	// Digest identifies the new files, and Backup is the ID of the backup that has the earlier ones.
-	Digest string `json:"digest"`
-	Backup string `json:"backup"`
+	// OutwardLink is a symbolic link in a mount that leads out of it, or "".
+	OutwardLink string `json:"outwardLink,omitempty"`
 }
 
 // Difference compares a list of files with a target.

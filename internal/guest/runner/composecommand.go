@@ -53,7 +53,7 @@ func (r *Runner) checkDataFor(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return r.requireData(ctx, v, false)
+	return r.requireData(ctx, v, nil)
 }
 
 // skipMigrations returns the flags with which a command repeats no finished migration that it does not name.

@@ -53,7 +53,7 @@ func TestUnattendedUpdateLeavesNoDataBehind(t *testing.T) {
 	p.put(p.Path("/volumes", project.AnonymousVolume("web", "/var/lib/db"), "rows"), "data")
 	p.file = services(`web: {image: "app:1"}`) // The new image declares no such volume.
 	_, err := p.pull(nightly)
-	require.ErrorContains(t, err, "no service uses the volume")
+	require.ErrorContains(t, err, "--accept empty-service=web")
 	require.Empty(t, p.history)
 	require.True(t, p.report().PullFailed)
 }

@@ -19,7 +19,7 @@ type facts struct {
 	volumes []docker.Volume
 	// uploads has the state of each upload by its key.
 	uploads map[string]uploadState
-	// hasData says for the name of an abandoned place whether a service has written to it.
+	// hasData says for the name of each of changedPlaces whether it has data.
 	hasData map[string]bool
 	// stuck names the services whose containers the update recreates because they have crashed.
 	stuck []string
@@ -51,6 +51,7 @@ func describe(old, v *revision, f facts) (*project.Plan, error) {
 			plan.LeftBehind = append(plan.LeftBehind, place.String())
 		}
 	}
+	plan.Stranded = stranded(old, v, f.hasData)
 	return plan, nil
 }
 
@@ -205,51 +206,4 @@ func differingKeys(a, b map[string]any) (differing []string) {
 		}
 	}
 	return differing
-}
-
-// dataPlace is a mount with its service. The mount of a volume that binds a directory has that directory.
-type dataPlace struct {
-	service string
-	mount
-}
-
-func (p dataPlace) name() string { return cmp.Or(p.volume, p.path) }
-
-func (p dataPlace) String() string {
-	what, remedy := "the volume "+p.volume, "mount a volume that has `name: "+p.volume+"`"
-	if p.volume == "" {
-		what, remedy = p.path, "mount that path again"
-		if relative, found := strings.CutPrefix(p.path, project.Root+"/project"); found {
-			remedy = "mount ." + relative + " again"
-		}
-	}
-	return fmt.Sprintf("no service uses %s any longer, in which the service %s kept %s; the data stays in the guest, and to keep using it, %s",
-		what, p.service, p.target, remedy)
-}
-
-func (v *revision) places() (places []dataPlace) {
-	for _, s := range v.services {
-		for _, m := range s.mounts {
-			for _, declared := range v.Volumes {
-				if declared.Name == m.volume && slices.Contains(strings.Split(declared.DriverOpts["o"], ","), "bind") {
-					m.volume, m.path = "", declared.DriverOpts["device"]
-				}
-			}
-			places = append(places, dataPlace{s.name, m})
-		}
-	}
-	return places
-}
-
-// abandoned returns the places to which a service of the old revision could write, and which the new one does not mount.
-func abandoned(old, v *revision) (places []dataPlace) {
-	for _, place := range old.places() {
-		covers := func(other dataPlace) bool {
-			return other.name() == place.name() || other.writable && other.path != "" && project.Within(place.path, other.path) && place.path != ""
-		}
-		if place.writable && !slices.ContainsFunc(v.places(), covers) && !slices.ContainsFunc(places, covers) {
-			places = append(places, place)
-		}
-	}
-	return places
 }

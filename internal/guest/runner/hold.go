@@ -48,15 +48,25 @@ func (v *revision) targetVersion(key string) int {
 	return 0
 }
 
-// requireData fails unless a revision has its data. Before the switch, a transfer that is due counts.
-func (r *Runner) requireData(ctx context.Context, v *revision, beforeSwitch bool) error {
+// dueTargets returns the keys of the targets that the switch to a revision fills.
+func (r *Runner) dueTargets(v *revision) (keys []string) {
+	for _, t := range r.knownTargets(v) {
+		if r.store().Due(v.id, t.Key()) != nil {
+			keys = append(keys, t.Key())
+		}
+	}
+	return keys
+}
+
+// requireData fails unless a revision has its data, apart from the targets with the given keys.
+func (r *Runner) requireData(ctx context.Context, v *revision, arriving []string) error {
 	for _, p := range v.transfers.Placeholders {
 		if !p.Mode.IsDir() && !statedir.Exists(r.Path(project.Root, p.Path)) {
 			return fmt.Errorf(`the guest lacks the skipped file %s: deploy with --skip-mount "", or remove the mount`, project.MountName(p.Path))
 		}
 	}
 	for _, t := range r.knownTargets(v) {
-		if beforeSwitch && r.store().Due(v.id, t.Key()) != nil {
+		if slices.Contains(arriving, t.Key()) {
 			continue
 		}
 		switch holds, err := r.store().HoldsBack(ctx, t); {

@@ -4,7 +4,6 @@ package runner
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
@@ -44,6 +44,52 @@ func TestImportHappensOnce(t *testing.T) {
 	l.source = source
 	l.mustDeploy(rollout.Updated)
 	require.Equal(t, "log", statedir.Text(l.volume("wal")))
+}
+
+func TestImportKeepsAttributesAndACLs(t *testing.T) {
+	t.Parallel()
+	const aclName, none = "system.posix_acl_access", "\xff\xff\xff\xff"
+	aclFor := func(user string) string {
+		return "\x02\x00\x00\x00\x01\x00\x06\x00" + none + "\x02\x00\x06\x00" + user + "\x04\x00\x00\x00" + none + "\x10\x00\x06\x00" + none + "\x20\x00\x00\x00" + none
+	}
+	wanted := map[string]string{"user.name": "report.pdf", aclName: aclFor("\x21\x00\x00\x00")}
+	for name, pack := range map[string]func(*laptop){
+		"directory": func(*laptop) {}, "archive": func(l *laptop) { l.pack("--acls", "--xattrs", "--numeric-owner", "-C", "db", ".") },
+	} {
+		l := newLaptop(t, true)
+		l.dir, l.Root = t.TempDir(), t.TempDir() // Before Linux 6.6, a file system in memory has no attributes of users.
+		l.source = l.dir + "/db"
+		l.deliver(l.file.secret())
+		l.put(l.own("a"), photo())
+		l.put(l.source+"/wal", "log")
+		for key, value := range wanted {
+			require.NoError(t, unix.Setxattr(l.source+"/wal", key, []byte(value), 0))
+		}
+		pack(l)
+		l.mustDeploy(rollout.Updated)
+		for key, value := range wanted {
+			got := make([]byte, len(value))
+			_, err := unix.Getxattr(l.volume("wal"), key, got)
+			require.NoError(t, err, name)
+			require.Equal(t, value, string(got), name)
+		}
+
+		require.NoError(t, unix.Setxattr(l.dir+"/db/wal", aclName, []byte(aclFor("\xa0\x86\x01\x00")), 0))
+		pack(l)
+		l.replaces = []string{"db"}
+		l.failToDeploy("no user or group above 65535")
+	}
+}
+
+func TestImportRefusesAnOwnerThatTheGuestCannotHave(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(t, true)
+	l.pack("--owner=100999", "-C", "db", ".")
+	l.failToDeploy("has the owner 100999:")
+	l.pipe()
+	l.failToDeploy("has the owner 100999:")
+	l.pack("--owner=100999", "--no-recursion", "-C", "db", ".")
+	require.Contains(t, l.mustDeploy(rollout.Updated), "it starts empty")
 }
 
 func TestImportRefusesAVolumeThatIsFilledMeanwhile(t *testing.T) {
@@ -184,9 +230,11 @@ func TestImportWaitsForDockerInANewGuest(t *testing.T) {
 	t.Parallel()
 	l := newLaptop(t, true)
 	l.d.session = 0
-	l.sleep = func(context.Context, time.Duration) error {
-		l.d.session = 1
-		return nil
+	began := l.now
+	l.before = func() {
+		if l.now.After(began) {
+			l.d.session = 1
+		}
 	}
 	l.mustDeploy(rollout.Updated)
 }

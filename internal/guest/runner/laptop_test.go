@@ -45,10 +45,8 @@ type laptop struct {
 	replaces     []string
 	// atTerminal is true if the user can be asked, and agrees is the answer. onReport runs at each progress message.
 	atTerminal, agrees bool
-	// backupsShown has the backups that the last deploy has named.
-	backupsShown []string
-	onReport     func(step string)
-	said         strings.Builder
+	onReport           func(step string)
+	said               strings.Builder
 }
 
 // newLaptop returns a project whose guest has only its Secret.
@@ -115,37 +113,19 @@ func (l *laptop) sources(targets []project.Target) (sources []*filecopy.Source) 
 	return sources
 }
 
-// tryDeploy does what `kubectl infra deploy` does.
+// tryDeploy packs l.file instead of a Compose file. Everything else is the plugin's own sequence.
 func (l *laptop) tryDeploy() (rollout.State, error) {
-	ctx := l.t.Context()
+	defer l.begin(rollout.Options{Kind: project.Deploy})()
 	l.said.Reset()
-	l.sent, l.session = 0, &session{Runner: l.Runner}
-	next := l.file
-	next.transfers.Targets = slices.Clone(next.transfers.Targets)
-	l.copy = filecopy.Copy{User: l, Sources: l.sources(next.transfers.Targets)}
-	defer func() {
-		l.session.end()
-		l.copy.Close()
-		l.copy = filecopy.Copy{}
-	}()
-	if err := l.copy.Plan(ctx, l.askWithData); err != nil {
+	l.rollout.Files = filecopy.Copy{User: l, Sources: l.sources(l.file.transfers.Targets)}
+	if err := l.rollout.PlanFiles(l.t.Context(), false); err != nil {
 		return rollout.Observing, err
 	}
-	for _, s := range l.copy.Sources {
-		if i := slices.IndexFunc(next.transfers.Targets, func(t project.Target) bool { return t.Key() == s.Target.Key() }); i >= 0 {
-			next.transfers.Targets[i] = s.Target
-		}
-	}
-	state, err := l.roll(next.secret(), rollout.Options{Kind: project.Deploy})
+	next := l.file
+	next.transfers.Targets = l.rollout.Files.SetVersions(next.transfers.Targets)
+	state, err := l.run(next.secret())
 	if l.rollout.Deployed.ID() == next.secret().ID() {
 		l.file = next
-	}
-	if err == nil {
-		err = l.copy.Verify(ctx, l.askWithData)
-	}
-	l.backupsShown = l.copy.Backups()
-	if err == nil {
-		_, err = l.askWithData(ctx, project.Request{Operation: project.Acknowledge}, nil)
 	}
 	return state, err
 }
@@ -187,6 +167,18 @@ func contentsOf(t *testing.T, dir string) string {
 		return nil
 	}))
 	return all.String()
+}
+
+// filesIn returns the contents of the regular files in a directory by their names.
+func filesIn(t *testing.T, dir string) map[string]string {
+	files := map[string]string{}
+	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err == nil && e.Type().IsRegular() {
+			files[name] = statedir.Text(filepath.Join(dir, name))
+		}
+		return err
+	}))
+	return files
 }
 
 func (l *laptop) requireCopy() {

@@ -127,7 +127,7 @@ func TestWriteDuringAnUpdateIsKept(t *testing.T) {
 	l := movedIn(t)
 	l.put(l.own("a"), "edited")
 	l.onStop = func(*fakeContainer) { l.put(l.site("a"), "saved") }
-	require.Contains(t, l.mustDeploy(rollout.Updated), "kept as data")
+	l.failToDeploy("./site lacks your changes")
 	require.Equal(t, "saved", statedir.Text(l.site("a")))
 }
 

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -20,23 +21,34 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 )
 
-// moves is a simulation of a user who moves a project in several attempts. Its invariant: if a deploy succeeds, each import that it
-// has named has arrived, now or earlier, and no data is lost that the user has not named.
+// moves is a simulation of a user who moves a project in several attempts, between which anything else can happen. Its invariant: if a
+// deploy succeeds, everything that it has named has arrived, now or earlier, and no data is lost that the user has not named.
+// A repeated command names only the data of its first attempt, until the user has seen that attempt's backup.
 type moves struct {
 	*laptop
 	random *rand.Rand
 	serial int
-	// written has the files that services have written, and that must exist unless they are in a backup for a replacement.
+	// written has the target of each file that a service has written, and that is not known to be discarded.
 	written map[string]string
-	// expendable has the files that were backed up during a deploy that named their target.
-	expendable map[string]bool
+	// saved has the last backup of a file that was taken during a command that named its target.
+	saved map[string]namedBackup
+	// command identifies the sources of the running --replace-data, or is empty. named has the targets of the last such command.
+	command string
+	named   []string
+	// unseen has the backups of discarded data that no command has shown, the oldest first.
+	unseen []namedBackup
+	// interrupted has the commands that have failed since a deploy has last succeeded.
+	interrupted []string
 }
+
+type namedBackup struct{ id, command string }
 
 func TestRulesHoldInRandomMoves(t *testing.T) {
 	t.Parallel()
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			m := &moves{laptop: newLaptop(t, true), random: rand.New(rand.NewPCG(uint64(seed), 1)), written: map[string]string{}, expendable: map[string]bool{}}
+			t.Parallel()
+			m := &moves{laptop: newLaptop(t, true), random: rand.New(rand.NewPCG(uint64(seed), 1)), written: map[string]string{}, saved: map[string]namedBackup{}}
 			m.onBackup = m.backUpNamedData
 			m.onStop = func(c *fakeContainer) {
 				if m.random.IntN(3) == 0 {
@@ -49,23 +61,15 @@ func TestRulesHoldInRandomMoves(t *testing.T) {
 				m.pass(m.random.IntN(8))
 				m.requireNoLoss()
 			}
-			for range 2 { // The first command may only finish an earlier one.
-				m.replaces, m.source = []string{"db", "./site"}, filepath.Join(m.dir, "db")
-				m.mustDeployInTheEnd()
-			}
+			m.onStop = nil
+			m.replaces, m.source = []string{"db", "./site"}, filepath.Join(m.dir, "db")
+			_ = m.deployAndVerify()                 // The guest may still be finishing an earlier command.
+			require.NoError(t, m.deployAndVerify()) // This may only conclude an earlier command.
+			require.NoError(t, m.deployAndVerify())
 			require.Equal(t, m.wanted(), m.data())
 			m.requireGreen()
 		})
 	}
-}
-
-// mustDeployInTheEnd repeats a command once, because the guest may still be finishing an earlier one.
-func (m *moves) mustDeployInTheEnd() {
-	m.onStop = nil
-	if _, err := m.tryDeploy(); err != nil {
-		m.mustDeploy(rollout.Updated)
-	}
-	m.requireNoLoss()
 }
 
 func (m *moves) next() string {
@@ -88,15 +92,28 @@ func (m *moves) write(service string) {
 }
 
 func (m *moves) backUpNamedData() string {
+	backup := namedBackup{project.Digest([]byte(m.next())), m.command}
+	m.requireNoLoss()
+	repeats := len(m.unseen) > 0 && m.unseen[len(m.unseen)-1].command == m.command
 	for name, target := range m.written {
-		m.expendable[name] = m.expendable[name] || slices.Contains(m.replaces, target) && statedir.Exists(m.place(name))
+		if m.command != "" && slices.Contains(m.replaces, target) && !repeats {
+			m.saved[name] = backup
+		}
 	}
-	return project.Digest([]byte(m.next()))
+	return backup.id
 }
 
+// requireNoLoss notes the backups of the files that are gone.
 func (m *moves) requireNoLoss() {
 	for name := range m.written {
-		require.True(m.t, m.expendable[name] || statedir.Exists(m.place(name)), "%s is lost", name)
+		if statedir.Exists(m.place(name)) {
+			continue
+		}
+		backup, named := m.saved[name]
+		require.True(m.t, named, "%s is lost", name)
+		if delete(m.written, name); !slices.ContainsFunc(m.unseen, func(b namedBackup) bool { return b.id == backup.id }) {
+			m.unseen = append(m.unseen, backup)
+		}
 	}
 }
 
@@ -105,13 +122,25 @@ func (m *moves) runs(service string) bool {
 }
 
 func (m *moves) act() {
-	actions := []string{"deploy", "deploy", "deploy", "deploy", "write", "write", "export", "upload", "checkout", "empty", "reboot", "power", "move"}
+	actions := []string{
+		"deploy", "deploy", "deploy", "deploy", "repeat", "repeat", "repeat", "night", "night", "wait", "write", "write", "write", "write",
+		"export", "upload", "checkout", "empty", "reboot", "power", "move",
+	}
 	action := actions[m.random.IntN(len(actions))]
 	m.t.Log(action)
 	service := []string{"db", "web"}[m.random.IntN(2)]
 	switch action {
 	case "deploy":
-		m.deployAny()
+		m.deployAny([][]string{nil, {"db"}, {"./site"}, {"db", "./site"}}[m.random.IntN(4)])
+	case "repeat":
+		m.deployAny(m.named)
+	case "night":
+		if m.random.IntN(3) == 0 {
+			m.push("app:1")
+		}
+		_, _ = m.pull(rollout.Options{Watch: 5 * time.Second, Unattended: true}) // It leaves a project alone that does not work.
+	case "wait":
+		m.requireServicesReturn()
 	case "write":
 		if m.runs(service) {
 			m.write(service)
@@ -148,13 +177,26 @@ func (m *moves) emptySite() {
 	onStop := m.onStop
 	m.onStop = nil
 	m.reboot()
-	_, err := m.tryDeploy()
+	err := m.deployAndVerify()
 	m.onStop = onStop
 	require.Empty(m.t, contentsOf(m.t, m.site("")), "a deploy has filled the emptied mount: %v", err)
 }
 
-func (m *moves) deployAny() {
-	m.replaces = [][]string{nil, nil, {"db"}, {"./site"}, {"db", "./site"}}[m.random.IntN(5)]
+// requireServicesReturn lets some minutes pass. Only a project that lacks its data may then be down.
+func (m *moves) requireServicesReturn() {
+	m.now = m.now.Add(5 * time.Minute)
+	m.pass(10)
+	v, err := m.linked(active)
+	require.NoError(m.t, err)
+	if m.requireData(m.t.Context(), v, nil) == nil {
+		require.True(m.t, m.runs("db") && m.runs("web"), "a service is still stopped")
+	}
+}
+
+func (m *moves) deployAny(replaces []string) {
+	if m.replaces = replaces; replaces != nil {
+		m.named = replaces
+	}
 	m.source = filepath.Join(m.dir, "db")
 	switch form := m.random.IntN(4); {
 	case form == 0 && !slices.Contains(m.replaces, "db"):
@@ -165,9 +207,17 @@ func (m *moves) deployAny() {
 		m.pack("-C", "db", ".")
 		m.pipe()
 	}
+	m.keepsSession = m.random.IntN(2) == 0
 	switch m.random.IntN(4) {
 	case 0:
 		m.dieAfter = 1 + m.random.IntN(30)
+	case 2:
+		state := []rollout.State{rollout.BackingUp, rollout.Switching, rollout.Starting, rollout.Starting}[m.random.IntN(4)]
+		m.before = func() {
+			if m.rollout.State == state && m.dieAfter <= 0 {
+				m.dieAfter = 1 + m.random.IntN(4)
+			}
+		}
 	case 1:
 		m.crashAfter = 1 + m.random.IntN(70)
 		m.before = func() { // An outage can then precede the runner's retry.
@@ -176,13 +226,45 @@ func (m *moves) deployAny() {
 			}
 		}
 	}
-	_, err := m.tryDeploy()
-	m.t.Log(m.replaces, filepath.Base(m.source), err)
+	err := m.deployAndVerify()
 	m.crashAfter, m.dieAfter, m.before = 0, 0, func() {}
-	if err != nil && m.random.IntN(3) == 0 {
+	if err != nil && m.random.IntN(4) == 0 {
 		[]func(){m.losePower, m.move}[m.random.IntN(2)]()
 	}
-	if err == nil && m.source != "" {
+}
+
+// describeSources returns a value that changes with the files that --replace-data names.
+func (m *moves) describeSources() (text string) {
+	for _, target := range m.replaces {
+		dir := map[string]string{"db": filepath.Join(m.dir, "db"), "./site": m.own("")}[target]
+		text += target + fmt.Sprint(filesIn(m.t, dir))
+	}
+	return text
+}
+
+func (m *moves) deployAndVerify() error {
+	m.command = m.describeSources()
+	mayRepeat, before := slices.Contains(m.interrupted, m.command), maps.Clone(m.written)
+	if last := len(m.unseen) - 1; last >= 0 && m.command != "" && m.unseen[last].command != m.command {
+		m.unseen[last].command = "" // Another replacement follows it.
+	}
+	_, err := m.tryDeploy()
+	m.t.Log(m.replaces, filepath.Base(m.source), err)
+	m.requireNoLoss()
+	m.unseen = slices.DeleteFunc(m.unseen, func(b namedBackup) bool { return slices.Contains(m.backupsShown, b.id) })
+	m.interrupted, m.command = append(m.interrupted, m.command), ""
+	if err != nil {
+		return err
+	}
+	if !m.died {
+		m.interrupted = nil
+	}
+	require.Empty(m.t, m.unseen, "the user has not seen the backup of discarded data")
+	if m.source != "" {
 		require.Equal(m.t, statedir.Text(filepath.Join(m.dir, "db", "base", "rows")), statedir.Text(m.volume("base/rows")), "the import has not arrived")
 	}
+	for name, target := range before {
+		require.False(m.t, !mayRepeat && slices.Contains(m.replaces, target) && m.written[name] != "", "%s was not replaced", target)
+	}
+	return nil
 }

@@ -30,8 +30,12 @@ const (
 	inheritedFile = "inherited.json"
 )
 
-// Inherit gives a new guest the pins and the rejections that are newer than its restored data.
+// Inherit gives a new guest the pins and the rejections that are newer than its restored data. A replacement in that
+// data has ended long ago, so no command repeats it.
 func (r *Runner) Inherit(record project.ImageRecord) error {
+	if err := r.store().Conclude(r.store().Replaced()); err != nil {
+		return err
+	}
 	if len(record.Pulls) > 0 {
 		if err := r.Write(r.State(project.PullsFile), record.Pulls); err != nil {
 			return err

@@ -16,7 +16,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/projectreport"
@@ -43,7 +42,15 @@ type pluginModel struct {
 	storageDown bool
 	// onBackup, if set, takes each backup, and returns its ID.
 	onBackup func() string
-	copy     filecopy.Copy
+	// onReview, if set, can cancel an update. backupTime is how long a backup takes.
+	onReview   func(*project.Plan) error
+	backupTime time.Duration
+	// backupFlaw is the error of a backup that is stored.
+	backupFlaw error
+	// backupsShown has the backups that the last command has named.
+	backupsShown []string
+	// died is true if the last command has died. If keepsSession is true, the guest does not notice that.
+	died, keepsSession bool
 	// sent counts the bytes of contents. Unless cutAfter is 0, the connection breaks after that many.
 	sent, cutAfter int
 }
@@ -92,11 +99,27 @@ func (p *pluginModel) rollBack() (rollout.State, error) {
 }
 
 func (p *pluginModel) roll(wanted project.Secret, o rollout.Options) (rollout.State, error) {
-	deployed, err := p.readSecret()
-	require.NoError(p.t, err)
+	defer p.begin(o)()
+	return p.run(wanted)
+}
+
+// run runs the rollout of a command that has begun.
+func (p *pluginModel) run(wanted project.Secret) (rollout.State, error) {
+	p.rollout.Wanted = wanted
+	err := p.rollout.Run(p.t.Context())
+	if !p.died {
+		_ = p.rollout.Conclude(p.t.Context(), err != nil, func(backups []string) { p.backupsShown = backups }) // The plugin only warns.
+	}
+	return p.rollout.State, err
+}
+
+// begin begins a command, and returns the function that ends it.
+func (p *pluginModel) begin(o rollout.Options) (end func()) {
+	deployed, _ := p.readSecret() // A new guest has none.
 	p.output.Reset()
+	p.sent, p.backupsShown, p.died = 0, nil, false
 	p.session = &session{Runner: p.Runner}
-	p.rollout = &rollout.Rollout{Options: o, Project: p, Deployed: deployed, Wanted: wanted, Routes: []project.Route{{Host: "www", Port: 80}, {Host: "shop", Port: 80}}}
+	p.rollout = &rollout.Rollout{Options: o, Project: p, Deployed: deployed, Routes: []project.Route{{Host: "www", Port: 80}, {Host: "shop", Port: 80}}}
 	began := p.now
 	p.sleep = func(context.Context, time.Duration) error {
 		require.Less(p.t, p.now.Sub(began), time.Hour, "the rollout does not end:\n%s", &p.output)
@@ -109,13 +132,19 @@ func (p *pluginModel) roll(wanted project.Secret, o rollout.Options) (rollout.St
 		p.tick()
 		return p.live()
 	}
-	err = p.rollout.Run(p.t.Context())
-	return p.rollout.State, err
+	return func() {
+		p.rollout.Files.Close()
+		if !p.died || !p.keepsSession {
+			p.session.end(p.t.Context())
+		}
+		p.crashed = false
+	}
 }
 
 func (p *pluginModel) live() error {
 	p.before()
-	if p.dieAfter--; p.dieAfter == 0 {
+	if p.dieAfter--; p.dieAfter == 0 || p.died {
+		p.died = true
 		return errPluginDied
 	}
 	return nil
@@ -129,29 +158,7 @@ func (p *pluginModel) report() *projectreport.Report {
 	return report
 }
 
-func (p *pluginModel) Ask(ctx context.Context, q project.Request) (*project.Result, error) {
-	if err := p.live(); err != nil {
-		return nil, err
-	}
-	unlock, err := p.TryLock(serviceLock, filelock.Exclusive)
-	require.NoError(p.t, err)
-	defer unlock()
-	result := p.session.answer(ctx, &q, &p.output)
-	if p.dieAfter == 0 || p.crashed {
-		p.crashed = false
-		return nil, errPluginDied
-	}
-	return &result, nil
-}
-
-func (p *pluginModel) Supply(ctx context.Context) error {
-	if err := p.copy.Send(ctx, p.askWithData, p.rollout.Wanted.ID()); err != nil {
-		return err
-	}
-	return p.live()
-}
-
-func (p *pluginModel) askWithData(ctx context.Context, q project.Request, write func(io.Writer) error) (*project.Result, error) {
+func (p *pluginModel) Ask(ctx context.Context, q project.Request, write func(io.Writer) error) (*project.Result, error) {
 	var data bytes.Buffer
 	if write != nil {
 		if err := write(&data); err != nil {
@@ -166,29 +173,46 @@ func (p *pluginModel) askWithData(ctx context.Context, q project.Request, write 
 	requests <- incoming{data: data.Bytes()}
 	close(requests)
 	p.session.requests = requests
-	result, err := p.Ask(ctx, q)
-	if err != nil {
+	if err := p.live(); err != nil {
 		return nil, err
 	}
-	return result, rollout.ErrorOf(result)
+	unlock, err := p.TryLock(serviceLock, filelock.Exclusive)
+	require.NoError(p.t, err)
+	defer unlock()
+	result := p.session.answer(ctx, &q, &p.output)
+	if p.died || p.crashed {
+		p.died, p.crashed = true, false
+		return nil, errPluginDied
+	}
+	return &result, nil
 }
 
-func (p *pluginModel) Replacements() []project.Replacement { return p.copy.Replacements() }
+func (p *pluginModel) Build(context.Context) error { return p.live() }
 
 func (p *pluginModel) Review(_ context.Context, plan *project.Plan) error {
-	p.reviewed = plan
+	if p.reviewed = plan; p.onReview != nil {
+		return p.onReview(plan)
+	}
 	return p.live()
 }
 
-func (p *pluginModel) BackUp(context.Context) (string, error) {
+func (p *pluginModel) BackUp(_ context.Context, alive func()) (string, error) {
 	if p.storageDown {
 		return "", errors.New("the storage is down")
 	}
-	p.backups++
-	if p.onBackup != nil {
-		return p.onBackup(), p.live()
+	for end := p.now.Add(p.backupTime); p.now.Before(end); alive() {
+		p.now = p.now.Add(project.PauseLease / 10)
+		p.tick()
 	}
-	return fmt.Sprint("backup-", p.backups), p.live()
+	p.backups++
+	id := fmt.Sprint("backup-", p.backups)
+	if p.onBackup != nil {
+		id = p.onBackup()
+	}
+	if err := p.live(); err != nil {
+		return "", err
+	}
+	return id, p.backupFlaw
 }
 
 func (p *pluginModel) Confirm(context.Context) error {
@@ -211,3 +235,5 @@ func (p *pluginModel) Write(_ context.Context, secret project.Secret) error {
 }
 
 func (p *pluginModel) Warn(message string) { fmt.Fprintln(&p.output, message) }
+
+func (*pluginModel) Report(string) {}

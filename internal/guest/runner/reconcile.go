@@ -49,7 +49,7 @@ func (r *Runner) reconcile(ctx context.Context, exits []docker.Event) (time.Dura
 			return dockerInterval, nil // A retry has started the migration since the watch has ended.
 		}
 	}
-	if err := r.resumeAbandoned(a); err != nil {
+	if err := r.resumeCanceled(a); err != nil {
 		return 0, err
 	}
 	if next := verdict.NextAttempt(a, secret.ID(), session, r.requests(), r.now()); next != nil {
@@ -140,7 +140,7 @@ func (r *Runner) advance(ctx context.Context, a *verdict.Attempt, secret project
 	if u := r.updateOf(active); u.IsOpen() {
 		wait = min(wait, u.ProbeInterval(r.now()))
 	}
-	if r.store().Pending() != nil { // No event announces the end of its session.
+	if r.store().Pending() != nil { // No event announces the end of its lease.
 		wait = min(wait, verdict.WatchInterval)
 	}
 	if a.Outcome != project.Succeeded {

@@ -20,30 +20,86 @@ import (
 )
 
 // A session pauses the services for a replacement, and records its backup. The service discards the data in its switch,
-// or starts the paused services again if the session has ended too early.
+// or starts the paused services again. [transfer.Replacement] has the states.
 
-// pauseLock returns the lock that a session holds for as long as it waits for its replacement.
-func pauseLock(owner string) string { return "pause-" + owner + ".lock" }
+var errCanceled = errors.New("no data was replaced, because another deploy has begun, or because this one was silent for too long: run the command again")
+
+// cancelTimeout limits how long a deploy waits for the service to end an earlier replacement.
+const cancelTimeout = 30 * time.Second
 
 func (u upload) isIn(replacements []project.Replacement) bool {
 	return slices.ContainsFunc(replacements, func(r project.Replacement) bool { return r.Target.Key() == u.key })
 }
 
+// handleReplacement answers the operations on a replacement as a whole.
+func (s *session) handleReplacement(ctx context.Context, q *project.Request, log io.Writer) (none project.Result, _ error) {
+	switch q.Operation {
+	case project.Cancel:
+		return s.cancelEarlier(ctx)
+	case project.Pause:
+		return none, s.pause(ctx, q, log)
+	case project.Renew:
+		return none, s.renew(ctx, func(context.Context, *transfer.Replacement) error { return nil })
+	case project.Conclude:
+		return none, s.store().Conclude(q.Replaced)
+	}
+	return s.audit(), nil
+}
+
+// cancelEarlier implements project.Cancel.
+func (s *session) cancelEarlier(ctx context.Context) (none project.Result, _ error) {
+	s.mayPause = true
+	if err := s.cancel(ctx, ""); err != nil {
+		return none, err
+	}
+	for deadline := s.now().Add(cancelTimeout); s.serviceRuns(); {
+		a, _ := s.status() // The update reports the error.
+		waits := s.store().Pending() != nil && s.now().Before(deadline)
+		fills := a.Phase == verdict.PhaseSwitching && !s.store().Replaced().IsZero()
+		if !waits && !fills {
+			break
+		}
+		if err := s.sleep(ctx, pollInterval); err != nil {
+			return none, err
+		}
+	}
+	return s.audit(), nil
+}
+
+// cancel cancels the replacement of a session, unless it has begun to discard. The owner "" stands for any session.
+func (r *Runner) cancel(ctx context.Context, owner string) error {
+	if r.store().Pending() == nil { // A deploy must not wait for the lock.
+		return nil
+	}
+	unlock, err := r.Lock(ctx, transfer.LockName, filelock.Exclusive)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	pending := r.store().Pending()
+	if state := pending.State(); state != transfer.Paused && state != transfer.BackedUp || owner != "" && owner != pending.Owner {
+		return nil
+	}
+	pending.Canceled = true
+	return r.store().SavePending(pending)
+}
+
 // pause implements project.Pause.
-func (s *session) pause(ctx context.Context, q *project.Request, log io.Writer) (err error) {
+func (s *session) pause(ctx context.Context, q *project.Request, log io.Writer) error {
+	if !s.mayPause {
+		return errors.New("this plugin is too old to replace data in this guest: upgrade it")
+	}
 	if err := s.becomeOwner(); err != nil {
 		return err
 	}
 	if err := s.awaitSwitch(ctx); err != nil {
 		return err
 	}
-	if s.endPause == nil {
-		if s.endPause, err = s.Lock(ctx, pauseLock(s.owner), filelock.Exclusive); err != nil {
-			return err
-		}
-	}
+	s.paused = true
 	return s.asOwner(ctx, func(ctx context.Context) error {
-		pending := &transfer.Replacement{Owner: s.owner, Revision: q.SecretID.Revision, Targets: q.Replacements, Fingerprints: map[string]string{}}
+		pending := &transfer.Replacement{
+			Owner: s.owner, Revision: q.SecretID.Revision, Targets: q.Replacements, Fingerprints: map[string]string{}, RenewedAt: s.now(),
+		}
 		if err := s.stopUsers(ctx, pending, log); err != nil {
 			return err
 		}
@@ -51,14 +107,31 @@ func (s *session) pause(ctx context.Context, q *project.Request, log io.Writer) 
 			return err
 		}
 		time.Sleep(transfer.TimestampTick)
-		for i := range pending.Targets {
-			t := &pending.Targets[i].Target
+		targets := project.Discarded(pending.Targets)
+		for i := range targets {
+			t := &targets[i].Target
 			fingerprint, err := s.store().Fingerprint(ctx, *t)
 			if err != nil {
 				return fmt.Errorf("%s was not replaced, because %w", t.Describe(), err)
 			}
 			pending.Fingerprints[t.Key()] = fingerprint
 		}
+		pending.RenewedAt = s.now()
+		return s.store().SavePending(pending)
+	})
+}
+
+// renew applies a change to the session's pause, and extends its lease.
+func (s *session) renew(ctx context.Context, change func(context.Context, *transfer.Replacement) error) error {
+	return s.asOwner(ctx, func(ctx context.Context) error {
+		pending := s.store().Pending()
+		if pending.State() != transfer.Paused || pending.Owner != s.owner {
+			return errCanceled
+		}
+		if err := change(ctx, pending); err != nil {
+			return err
+		}
+		pending.RenewedAt = s.now()
 		return s.store().SavePending(pending)
 	})
 }
@@ -98,7 +171,7 @@ func (r *Runner) awaitSwitch(ctx context.Context) error {
 
 // stopUsers stores a new replacement with the services that use its targets, and then stops them.
 func (r *Runner) stopUsers(ctx context.Context, pending *transfer.Replacement, log io.Writer) error {
-	if earlier := r.store().Pending(); earlier != nil && earlier.Begun {
+	if earlier := r.store().Pending(); earlier.State() == transfer.Discarding {
 		return errors.New("the guest is still replacing data for an earlier deploy: run the command again")
 	} else if earlier != nil {
 		pending.Paused = earlier.Paused
@@ -137,24 +210,25 @@ func (r *Runner) usersOf(ctx context.Context, v *revision, pending *transfer.Rep
 	return slices.DeleteFunc(o.containers, func(c docker.Container) bool { return !slices.ContainsFunc(c.Mounts, shows) }), err
 }
 
-// recordBackup allows the session's replacement, if the backup has the present data.
-func (s *session) recordBackup(ctx context.Context, q *project.Request) error {
-	pending := s.store().Pending()
-	if pending == nil || pending.Owner != s.owner {
-		return errOvertaken
+// expectReplacement allows the session's replacement, if the backup has the present data. It cancels that of any other session.
+func (s *session) expectReplacement(ctx context.Context, q *project.Request) error {
+	if !s.paused {
+		if err := s.cancel(ctx, ""); err != nil || len(q.Replacements) == 0 {
+			return err
+		}
+		return s.store().RecordReplaced(q.Replacements, "") // Its targets are empty.
 	}
-	if q.Backup == "" || q.SecretID.Revision != pending.Revision {
-		return errors.New("no data is replaced without a backup")
-	}
-	if err := s.store().Verify(ctx, pending); err != nil {
-		return err
-	}
-	pending.Backup, pending.BackedUpAt = q.Backup, s.now()
-	return s.store().SavePending(pending)
+	return s.renew(ctx, func(ctx context.Context, pending *transfer.Replacement) error {
+		if q.Backup == "" || q.SecretID.Revision != pending.Revision {
+			return errors.New("no data is replaced without a backup")
+		}
+		pending.Backup = q.Backup
+		return s.store().Verify(ctx, pending)
+	})
 }
 
-// replaceData discards the data that the user has named for a revision. Any other deploy cancels that instruction.
-func (r *Runner) replaceData(ctx context.Context, a *verdict.Attempt, old, v *revision, log io.Writer) error {
+// replaceData discards the data that the user has named for a revision.
+func (r *Runner) replaceData(ctx context.Context, old, v *revision, log io.Writer) error {
 	if r.store().Pending() == nil { // A restart must not wait for the lock.
 		return nil
 	}
@@ -164,21 +238,22 @@ func (r *Runner) replaceData(ctx context.Context, a *verdict.Attempt, old, v *re
 	}
 	defer unlock()
 	pending := r.store().Pending()
-	switch {
-	case pending == nil:
-		return nil
-	case pending.Begun:
-	case pending.Backup != "" && pending.Revision == v.id:
+	switch state := pending.State(); {
+	case state == transfer.Canceled:
+		return r.endReplacement(pending)
+	case state == transfer.BackedUp && pending.Revision == v.id:
 		if err := r.beginReplacement(ctx, old, pending); err != nil {
 			return errors.Join(err, r.endReplacement(pending))
 		}
-	case a.Requested():
-		return r.endReplacement(pending)
-	default:
+	case state != transfer.Discarding:
 		return nil
 	}
-	for i := range pending.Targets {
-		t := &pending.Targets[i].Target
+	if err := r.store().RecordReplaced(nil, pending.Backup); err != nil { // A move can end the operation at any of the next steps.
+		return err
+	}
+	targets := project.Discarded(pending.Targets)
+	for i := range targets {
+		t := &targets[i].Target
 		fmt.Fprintln(log, "Replacing the data of", t.Describe())
 		if t.Version > 0 {
 			continue
@@ -229,9 +304,8 @@ func (r *Runner) endReplacement(pending *transfer.Replacement) error {
 	return r.store().ForgetPending()
 }
 
-// resumeAbandoned cancels a replacement whose session has ended, unless its Secret may still arrive. It schedules the retry that
-// starts the paused services.
-func (r *Runner) resumeAbandoned(a *verdict.Attempt) error {
+// resumeCanceled ends a replacement that was canceled, or whose lease has ended. It schedules the retry that starts the paused services.
+func (r *Runner) resumeCanceled(a *verdict.Attempt) error {
 	if r.store().Pending() == nil || a.Phase != verdict.PhaseDone {
 		return nil
 	}
@@ -241,14 +315,14 @@ func (r *Runner) resumeAbandoned(a *verdict.Attempt) error {
 	}
 	defer unlock()
 	pending := r.store().Pending()
-	if pending == nil || pending.Begun || r.now().Sub(pending.BackedUpAt).Abs() < deliveryTimeout {
+	switch pending.State() {
+	case transfer.None, transfer.Discarding:
 		return nil
+	case transfer.Paused, transfer.BackedUp:
+		if r.now().Sub(pending.RenewedAt).Abs() < project.PauseLease {
+			return nil
+		}
 	}
-	release, err := r.TryLock(pauseLock(pending.Owner), filelock.Shared)
-	if release == nil {
-		return err
-	}
-	defer release()
 	if a.Outcome == project.Succeeded {
 		r.conclude(a, project.Failed, "a deploy has ended before it could replace the data")
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"socialweb.computer/infra-apiserver/internal/client/filecopy"
 	"socialweb.computer/infra-apiserver/internal/client/rollout"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/statedir"
@@ -231,21 +230,16 @@ func (r *rehearsal) requireReplacedAgain() {
 	require.NoFileExists(r.t, r.site("second-rehearsal"))
 }
 
-func TestAnotherDeployEndsAnInterruptedReplacement(t *testing.T) {
+func TestAnotherDeployConcludesAnInterruptedReplacement(t *testing.T) {
 	t.Parallel()
 	r := newRehearsal(t)
-	r.onStop, r.rollout = func(*fakeContainer) {}, nil
-	r.before = func() {
-		if r.rollout != nil && r.rollout.State == rollout.Starting {
-			r.dieAfter = 1
-		}
-	}
-	_, err := r.tryDeploy()
-	require.Error(t, err)
-	r.before, r.dieAfter = func() {}, 0
-	r.pass(30)
+	r.interruptWhileStarting()
 	r.replaces, r.source = nil, ""
 	r.mustDeploy(rollout.Unchanged)
+	require.Len(t, r.backupsShown, 1)
+	require.Contains(t, r.saved[r.backupsShown[0]], "/base/rehearsal")
+	r.mustDeploy(rollout.Unchanged)
+	require.Empty(t, r.backupsShown)
 	r.requireReplacedAgain()
 }
 
@@ -276,13 +270,17 @@ func TestPausedServicesStartAgainIfTheGuestRefusesItsSecret(t *testing.T) {
 	r.deliver(next.secret())
 	r.reboot()
 	r.pass(30)
-	r.session = &session{Runner: r.Runner}
-	r.copy = filecopy.Copy{User: r.laptop, Sources: r.sources(next.transfers.Targets)}
-	require.NoError(t, r.copy.Send(t.Context(), r.askWithData, next.secret().ID()))
-	_, err := rollout.PauseAndBackUp(t.Context(), r.pluginModel, next.secret().ID())
-	require.NoError(t, err)
+	end := r.begin(rollout.Options{})
+	for _, q := range []project.Request{
+		{Operation: project.Cancel},
+		{Operation: project.Pause, SecretID: next.secret().ID(), Replacements: []project.Replacement{{Target: next.transfers.Targets[1]}}},
+	} {
+		result, err := r.Ask(t.Context(), q, nil)
+		require.NoError(t, err)
+		require.NoError(t, rollout.ErrorOf(result))
+	}
 	require.True(t, r.container("db").Idle())
-	r.session.end()
+	end()
 	r.pass(60)
 	require.False(t, r.container("db").Idle())
 	require.FileExists(t, r.volume("base/rehearsal"))

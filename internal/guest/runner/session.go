@@ -32,8 +32,8 @@ type session struct {
 	// transfers has the surveyed targets by their keys. owner identifies the session once it has begun a transfer.
 	transfers map[string]*transfer.Receiver
 	owner     string
-	// endPause is set once the session has stopped services for a replacement.
-	endPause func()
+	// mayPause is true once the session has dealt with earlier replacements. paused is true from its Pause to its Expect.
+	mayPause, paused bool
 }
 
 // incoming is a request with the bytes that follow its line.
@@ -115,7 +115,7 @@ func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error
 		return err
 	}
 	s := &session{Runner: r, requests: requests}
-	defer s.end()
+	defer s.end(ctx)
 	for q := range requests {
 		if q.Operation == project.Data { // It belongs to an upload that has ended.
 			continue
@@ -128,12 +128,14 @@ func (r *Runner) Session(ctx context.Context, in io.Reader, out io.Writer) error
 	return nil
 }
 
-// end releases the session's locks.
-func (s *session) end() {
+// end releases the session's lock, and its pause.
+func (s *session) end(ctx context.Context) {
 	s.endBuild()
-	if s.endPause != nil {
-		s.endPause()
-		s.endPause = nil
+	if s.paused {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
+		defer cancel()
+		_ = s.cancel(ctx, s.owner) // The end of the lease has the same effect.
+		s.paused = false
 	}
 }
 
@@ -176,10 +178,8 @@ func (s *session) handle(ctx context.Context, q *project.Request, log io.Writer)
 		result.Indexes, err = s.synchronize(ctx, q)
 	case project.Survey, project.Begin, project.Offer, project.Reuse, project.Send, project.Seal:
 		return s.handleTransfer(ctx, q)
-	case project.Pause:
-		err = s.pause(ctx, q, log)
-	case project.Acknowledge:
-		err = s.store().Acknowledge()
+	case project.Cancel, project.Pause, project.Renew, project.Audit, project.Conclude:
+		return s.handleReplacement(ctx, q, log)
 	case project.WatchRestore:
 		return s.watchRestore(ctx, log)
 	case project.BuildImages:
@@ -230,10 +230,8 @@ func (s *session) expect(ctx context.Context, q *project.Request) (result projec
 	if err := s.takeOver(ctx); err != nil {
 		return result, err
 	}
-	if s.endPause != nil && q.Kind != project.Revert {
-		if err := s.asOwner(ctx, func(ctx context.Context) error { return s.recordBackup(ctx, q) }); err != nil {
-			return result, err
-		}
+	if err := s.expectReplacement(ctx, q); err != nil {
+		return result, err
 	}
 	last, err := s.Mark(q.Backup)
 	if err != nil {
@@ -247,6 +245,7 @@ func (s *session) expect(ctx context.Context, q *project.Request) (result projec
 	}
 	result.CanRollBack = last != "" && last != q.SecretID.Revision
 	s.expected, err = s.request(q.SecretID)
+	s.paused = s.paused && err != nil
 	return result, err
 }
 

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/guest/docker"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/guest/statedir"
 	"socialweb.computer/infra-apiserver/internal/util/filelock"
@@ -45,7 +44,7 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 		return nil, err
 	}
 	defer discard()
-	if err := r.requireData(ctx, v, true); err != nil {
+	if err := r.requireData(ctx, v, r.dueTargets(v)); err != nil {
 		return nil, err
 	}
 	pinned := maps.Clone(v.pins)
@@ -70,8 +69,9 @@ func (r *Runner) stageFor(ctx context.Context, q *project.Request, log io.Writer
 	if err != nil || v.id == r.revisionOf(active) && !rebuilt {
 		return plan, err
 	}
-	if q.Unattended && len(plan.LeftBehind) > 0 { // A database would start empty, and pass its watch.
-		return nil, fmt.Errorf("with the new images, %s; to update anyway, deploy with --pull --yes", plan.LeftBehind[0])
+	if q.Unattended && len(plan.Stranded) > 0 { // A database would start empty, and pass its watch.
+		return nil, fmt.Errorf("with the new images, %s; to update anyway, deploy with --pull --accept empty-service=%s",
+			plan.Stranded[0].Message, plan.Stranded[0].Service)
 	}
 	if q.Kind == project.Pull {
 		plan.Changes = slices.DeleteFunc(plan.Changes, func(c project.Change) bool { return c.Action == project.Run })
@@ -104,7 +104,13 @@ func (r *Runner) preview(ctx context.Context, q *project.Request, log io.Writer)
 		return nil, err
 	}
 	defer discard()
-	return r.plan(ctx, v, &project.Request{Kind: project.Deploy, Replacements: q.Replacements})
+	if err := r.requireData(ctx, v, append(r.dueTargets(v), q.Arriving...)); err != nil {
+		return nil, err
+	}
+	if q.Kind != project.Rollback { // The plan of a pull depends on its images.
+		q.Kind = project.Deploy
+	}
+	return r.plan(ctx, v, q)
 }
 
 // open returns an archive's revision with the pins that it inherits. A new one is in a temporary directory.
@@ -237,8 +243,8 @@ func (r *Runner) plan(ctx context.Context, v *revision, q *project.Request) (*pr
 		}
 		f.uploads[u.key] = state
 	}
-	for _, place := range abandoned(old, v) {
-		f.hasData[place.name()] = r.hasData(old, place, f.volumes)
+	for _, place := range changedPlaces(old, v) {
+		f.hasData[place.name()] = r.hasData(ctx, old, v, place, f.volumes)
 	}
 	plan, err := describe(old, v, f)
 	if err != nil {
@@ -246,34 +252,22 @@ func (r *Runner) plan(ctx context.Context, v *revision, q *project.Request) (*pr
 	}
 	plan.Warnings = slices.Concat(plan.Warnings, r.otherFiles(v, q.Kind, q.Replacements), r.registryWarnings(v))
 	for _, u := range v.uploads {
-		if f.uploads[u.key] == uploadOutdated && u.version == 0 && !u.isIn(q.Replacements) {
+		switch {
+		case u.version > 0 || u.digest == noUpload || u.isIn(q.Replacements):
+		case f.uploads[u.key] == uploadOutdated:
 			plan.Deletions = append(plan.Deletions, r.deletedFiles(old, v, u)...)
+		case r.keeps(u):
+			plan.Unapplied = append(plan.Unapplied, r.unappliedChanges(old, v, u)...)
 		}
+	}
+	if q.Kind == project.Rollback {
+		plan.Unapplied, plan.Stranded = nil, nil
 	}
 	for _, d := range plan.Deletions {
 		plan.Details = append(plan.Details, describeDeletion(d))
 	}
 	plan.Details = append(plan.Details, r.movedBases(old, v)...)
 	return plan, nil
-}
-
-// hasData reports whether a service has written to a volume or a path.
-func (r *Runner) hasData(v *revision, place dataPlace, volumes []docker.Volume) bool {
-	dir := place.path
-	for _, existing := range volumes {
-		if existing.Name == place.volume {
-			dir = existing.Mountpoint
-		}
-	}
-	for _, u := range v.uploads {
-		record := r.uploadRecord(u)
-		if project.Root+"/"+u.path == dir {
-			now, err := fingerprint(r.Path(project.Root), v, u, v.isMountPoint)
-			return err != nil || now != record.fingerprint && now != project.Digest(nil)
-		}
-	}
-	entries, _ := os.ReadDir(r.Path(dir))
-	return dir != "" && len(entries) > 0
 }
 
 func decodeCredentials(content []byte) (c project.Credentials) {

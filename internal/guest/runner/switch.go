@@ -52,7 +52,7 @@ func (r *Runner) switchTo(ctx context.Context, a *verdict.Attempt, log io.Writer
 			return slices.Contains(pending.Paused, service) && !w.Crashes[id].Repeated
 		})
 	}
-	if err := r.replaceData(ctx, a, old, v, log); err != nil {
+	if err := r.replaceData(ctx, old, v, log); err != nil {
 		return nil, err
 	}
 	if warnings, err = r.updateUploads(ctx, old, v); err != nil {
@@ -106,7 +106,7 @@ func (r *Runner) recreate(ctx context.Context, v *revision, stuck map[string]str
 
 func (r *Runner) createDirectories(v *revision) error {
 	for _, dir := range v.lines("directories") {
-		if dir == project.TransferGuard {
+		if _, err := os.Lstat(r.Path(dir)); err == nil || dir == project.TransferGuard { // A service can also mount a file.
 			continue
 		}
 		if err := os.MkdirAll(r.Path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode

@@ -30,7 +30,7 @@ func (r *Runner) applyTransfers(ctx context.Context, old, v *revision) (warnings
 			warnings = append(warnings, dataWarning(t.Path))
 		}
 	}
-	return append(warnings, r.otherFiles(v, v.lastUpdate().Kind, nil)...), r.requireData(ctx, v, false)
+	return append(warnings, r.otherFiles(v, v.lastUpdate().Kind, nil)...), r.requireData(ctx, v, nil)
 }
 
 // applyTransfer leaves a mount alone that has become data since its transfer began.

@@ -110,30 +110,6 @@ func dataWarning(below string) string {
 		"--replace-data " + printable.ShellQuote(name) + ". To prevent such changes, mount it with :ro."
 }
 
-// maxDeletedNames limits the bytes of the names in a project.Deletion, so that the plan fits into an answer.
-const maxDeletedNames = 128 << 10
-
-// deletedFiles returns what an outdated upload loses, if anything. A checkout can lack files that Git ignores.
-func (f files) deletedFiles(old, v *revision, u upload) []project.Deletion {
-	d, size := project.Deletion{Mount: u.path}, 0
-	present, _ := entries(f.Path(project.Root), v, u) // inspectUpload has read them.
-	for _, e := range present {
-		next, absent := os.Lstat(v.file("files/" + e.path))
-		if e.IsDir() || old.isMountPoint(e) || absent == nil && !next.IsDir() {
-			continue
-		}
-		d.Count++
-		name, _ := filepath.Rel(u.path, e.path) // The entry is in the upload.
-		if size += len(name); size <= maxDeletedNames {
-			d.Names = append(d.Names, []byte(name))
-		}
-	}
-	if d.Count == 0 {
-		return nil
-	}
-	return []project.Deletion{d}
-}
-
 // entry is a file, a link or a directory of an upload.
 type entry struct {
 	path string

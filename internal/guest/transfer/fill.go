@@ -183,12 +183,25 @@ func (d *destination) setAttributes(e *copiedFile) error {
 		}
 	}
 	if e.Mode.Type() != fs.ModeSymlink {
-		if err := os.Chmod(name, e.Mode); err != nil {
+		if err := e.setAccess(name); err != nil {
 			return err
 		}
 	}
 	at := unix.NsecToTimespec(e.ModTime)
 	return unix.UtimesNanoAt(unix.AT_FDCWD, name, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
+}
+
+// setAccess sets the mode and the extended attributes. A new directory may have inherited ACLs, and the top of a target has its old ones.
+func (e *copiedFile) setAccess(name string) error {
+	if e.Mode.IsDir() && e.Action == createFile {
+		if err := filetree.RemoveAttributes(name); err != nil {
+			return err
+		}
+	}
+	if err := os.Chmod(name, e.Mode); err != nil {
+		return err
+	}
+	return filetree.WriteAttributes(name, e.Attributes)
 }
 
 // recordMount stores the index by which later writes are noticed. It also changes the record of the upload, so that Compose recreates

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
@@ -17,7 +18,7 @@ type fileAction int
 // A sealed transfer stores these values.
 const (
 	keepFile fileAction = iota
-	// adjustFile changes only the mode, the owner and the time.
+	// adjustFile changes only the mode, the owner, the attributes and the time.
 	adjustFile
 	createFile
 	deleteFile
@@ -139,8 +140,8 @@ func (p *plan) planContent(i int, old *copiedFile, spool map[string]spooledConte
 	}
 }
 
-// planAccess compares the mode and the owner. The guest keeps its owners, because another computer has other users. A partial copy,
-// such as a fresh checkout, does not change the modes of directories either.
+// planAccess compares the mode, the owner and the attributes. The guest keeps its owners, because another computer has other users. A partial copy,
+// such as a fresh checkout, does not change the modes of directories either, and a copy without attributes removes none.
 func (p *plan) planAccess(e, old *copiedFile, partial bool) {
 	unfinished := old.Action == adjustFile
 	if !unfinished {
@@ -151,7 +152,10 @@ func (p *plan) planAccess(e, old *copiedFile, partial bool) {
 	if !unfinished && partial && e.Mode.IsDir() {
 		e.Mode = old.Mode
 	}
-	if e.Action == keepFile && (unfinished || e.Mode != old.Mode) {
+	if len(e.Attributes) == 0 && e.Mode == old.Mode {
+		e.Attributes = old.Attributes
+	}
+	if e.Action == keepFile && (unfinished || e.Mode != old.Mode || !slices.Equal(e.Attributes, old.Attributes)) {
 		e.Action = adjustFile
 	}
 }

@@ -22,32 +22,62 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
-// Replacement is the user's instruction to discard the data of some targets. It lasts from the stop of their services until their
-// data is gone. The usual mechanisms then fill the targets.
+// Replacement is the user's instruction to discard the data of some targets together. It has these states:
+//
+//	State       Services  Data      Next state
+//	Paused      stopped   old       BackedUp when its session has recorded a backup, or Canceled
+//	BackedUp    stopped   old       Discarding in the switch to its revision, or Canceled
+//	Canceled    stopped   old       None, as soon as the runner has started the services again
+//	Discarding  stopped   partial   Replaced, in any switch and without a plugin
+//	Replaced    running   new       None, when a command has shown the backup
+//
+// Another deploy cancels it, and so do the end of its lease and a write to its data. In the last state, only a [project.Replaced]
+// remains of it. The usual mechanisms fill the emptied targets.
 type Replacement struct {
 	// Owner identifies the session, and Revision is the one whose switch discards the data.
 	Owner, Revision string
 	Targets         []project.Replacement
-	// Paused names the services that were stopped.
-	Paused []string
-	// Fingerprints has what each target was like when they had stopped, by its key.
+	// Paused names the services that were stopped. The lease for that has begun at RenewedAt.
+	Paused    []string
+	RenewedAt time.Time
+	// Fingerprints has what each target with data was like when they had stopped, by its key.
 	Fingerprints map[string]string
-	// Backup is the ID of a backup that has that data. Without it, nothing is discarded.
-	Backup     string
-	BackedUpAt time.Time
-	// Begun is true once some data may be gone. Any switch then completes the replacement.
-	Begun bool
+	// Backup is the ID of a backup that has that data.
+	Backup          string
+	Canceled, Begun bool
+}
+
+// State is a state of a Replacement, other than the last one.
+type State int
+
+// These are the states.
+const (
+	None State = iota
+	Paused
+	BackedUp
+	Canceled
+	Discarding
+)
+
+// State also accepts nil.
+func (r *Replacement) State() State {
+	switch {
+	case r == nil:
+		return None
+	case r.Begun:
+		return Discarding
+	case r.Canceled:
+		return Canceled
+	case r.Backup != "":
+		return BackedUp
+	}
+	return Paused
 }
 
 // replacementFile is not part of the data, because a spool is not either.
 const replacementFile = "replacement.json"
 
-// replacedDir has a project.Replaced for each target. It is not part of the data, because no restore continues a deploy.
-const replacedDir = "replaced"
-
-func (s *Store) replacedFile(key string) string { return s.Local(replacedDir, key) }
-
-// Pending returns the present replacement, or nil.
+// Pending returns the replacement whose services are stopped, or nil.
 func (s *Store) Pending() *Replacement {
 	r, _ := statedir.ReadJSON[*Replacement](s.Local(replacementFile)) // Without it, nothing is discarded.
 	return r
@@ -58,23 +88,6 @@ func (s *Store) SavePending(r *Replacement) error { return s.WriteJSON(s.Local(r
 
 // ForgetPending ends the present replacement. The caller holds LockName.
 func (s *Store) ForgetPending() error { return s.Remove(s.Local(replacementFile)) }
-
-// replaced returns the last replacement of a target, unless it was acknowledged, or another transfer has followed it.
-func (s *Store) replaced(d *destination) project.Replaced {
-	last, _ := statedir.ReadJSON[project.Replaced](s.replacedFile(d.Key())) // Without it, the user gets a new backup.
-	if d.facts.Sent && !d.facts.Unfinished && d.record.Digest != last.Digest {
-		return project.Replaced{}
-	}
-	return last
-}
-
-// Acknowledge implements project.Acknowledge.
-func (s *Store) Acknowledge() error {
-	if !statedir.Exists(s.Local(replacedDir)) {
-		return nil
-	}
-	return s.Remove(s.Local(replacedDir))
-}
 
 // checkBackedUp fails if a backup does not enter a part of a target.
 func (d *destination) checkBackedUp() error {
@@ -106,15 +119,16 @@ func (s *Store) Fingerprint(ctx context.Context, t project.Target) (string, erro
 
 // Verify fails unless each target of a replacement still has the data of its fingerprint, and its new files have arrived.
 func (s *Store) Verify(ctx context.Context, r *Replacement) error {
-	for i := range r.Targets {
-		t := &r.Targets[i].Target
+	targets := project.Discarded(r.Targets)
+	for i := range targets {
+		t := &targets[i].Target
 		now, err := s.Fingerprint(ctx, *t)
 		sealed := s.seal(t.Key())
 		switch {
 		case err != nil:
 		case now != r.Fingerprints[t.Key()]:
 			err = ErrChanged
-		case t.Version > 0 && (sealed.Revision != r.Revision || sealed.Digest != r.Targets[i].Digest):
+		case t.Version > 0 && (sealed.Revision != r.Revision || sealed.Digest != targets[i].Digest):
 			err = errors.New("another deploy has discarded its upload: run the command again")
 		}
 		if err != nil {
@@ -127,9 +141,10 @@ func (s *Store) Verify(ctx context.Context, r *Replacement) error {
 // Discard deletes the data of a replacement that has begun. It can be repeated. All targets hold the project back before the first
 // one loses a file, because a database and its files belong together. The caller does that for small mounts.
 func (s *Store) Discard(ctx context.Context, r *Replacement) error {
-	destinations := make([]*destination, len(r.Targets))
-	for i := range r.Targets {
-		d, err := s.locate(ctx, r.Targets[i].Target)
+	targets := project.Discarded(r.Targets)
+	destinations := make([]*destination, len(targets))
+	for i := range targets {
+		d, err := s.locate(ctx, targets[i].Target)
 		if err != nil {
 			return err
 		}
@@ -142,10 +157,10 @@ func (s *Store) Discard(ctx context.Context, r *Replacement) error {
 			return err
 		}
 	}
-	for i, d := range destinations {
-		if err := s.WriteJSON(s.replacedFile(d.Key()), project.Replaced{Digest: r.Targets[i].Digest, Backup: r.Backup}); err != nil {
-			return err
-		}
+	if err := s.RecordReplaced(r.Targets, r.Backup); err != nil {
+		return err
+	}
+	for _, d := range destinations {
 		if err := s.empty(d, filetree.Top); err != nil {
 			return err
 		}

@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -48,6 +50,7 @@ type Sealed struct {
 const (
 	sealFile        = "seal.json"
 	sealedIndexFile = "index"
+	scratchDir      = "scratch"
 	ContentsDir     = "contents"
 )
 
@@ -64,7 +67,7 @@ func (s *Store) Survey(ctx context.Context, q *project.Request) (*Receiver, erro
 	}
 	t := &Receiver{destination: d, Holding: project.Holding{
 		State: d.facts.State().Coarse(), Version: d.record.Version, Source: d.record.Source, Digest: d.record.Digest,
-		Unfinished: d.record.Unfinished, Changed: d.changed, Replaced: s.replaced(d),
+		Unfinished: d.record.Unfinished, Changed: d.changed,
 	}}
 	if d.record.Unfinished { // Its files may still lack their attributes.
 		return t, d.indexPresentFiles(ctx, adjustFile)
@@ -89,6 +92,10 @@ func (d *destination) summarize() (c project.Contents) {
 		}
 		c.Files++
 		c.Bytes += f.Size
+		leaves := f.Path == filetree.Top || path.IsAbs(f.Link) || !filepath.IsLocal(path.Join(path.Dir(f.Path), f.Link))
+		if f.Link != "" && leaves && d.Volume == "" { // The links in a volume refer to a container.
+			c.OutwardLink = f.Path
+		}
 		if modified := time.Unix(0, f.ModTime); modified.After(c.ModifiedAt) && modified.Before(time.Now()) {
 			c.ModifiedAt = modified.UTC()
 		}
@@ -280,6 +287,9 @@ func (s *Store) Seal(t *Receiver, q *project.Request, data io.Reader) (digest st
 	if err := plan.check(&t.Target); err != nil {
 		return "", err
 	}
+	if err := s.tryAttributes(t, plan.entries); err != nil {
+		return "", err
+	}
 	if err := s.writeIndex(s.Spool(t.Key(), sealedIndexFile), plan.entries); err != nil {
 		return "", err
 	}
@@ -291,6 +301,23 @@ func (s *Store) Seal(t *Receiver, q *project.Request, data io.Reader) (digest st
 		State: t.Holding.State, Record: t.record, Replaces: t.replaces,
 	}
 	return sealed.Digest, s.WriteJSON(s.Spool(t.Key(), sealFile), sealed)
+}
+
+// tryAttributes fails if the guest's file system cannot store the attributes of an entry. In the switch, that would keep the project down.
+func (s *Store) tryAttributes(t *Receiver, entries []copiedFile) error {
+	var tried []filetree.Attribute
+	scratch := s.Spool(t.Key(), scratchDir)
+	for i := range entries {
+		e := &entries[i]
+		if e.Action == keepFile || e.Action == deleteFile || len(e.Attributes) == 0 || slices.Equal(e.Attributes, tried) {
+			continue
+		}
+		if err := errors.Join(os.RemoveAll(scratch), os.Mkdir(scratch, 0o700), filetree.WriteAttributes(scratch, e.Attributes)); err != nil {
+			return fmt.Errorf("%q in %s cannot be created, because %w; remove that attribute from your copy", e.Path, t.Describe(), err)
+		}
+		tried = e.Attributes
+	}
+	return nil
 }
 
 // spoolLifetime is how long an interrupted transfer can be continued.

@@ -81,6 +81,12 @@ func (s *Store) HoldsBack(ctx context.Context, t project.Target) (bool, error) {
 	return err == nil && d.facts.State().HoldsBack(), err
 }
 
+// IsData reports whether a target has files that no deploy could send again.
+func (s *Store) IsData(ctx context.Context, t project.Target) (bool, error) {
+	d, err := s.inspect(ctx, t)
+	return err == nil && d.facts.HasFiles && d.facts.State() == project.TargetData, err
+}
+
 // locate collects all facts about a target, except for Unchanged.
 func (s *Store) locate(ctx context.Context, t project.Target) (_ *destination, err error) {
 	d := &destination{Target: t}

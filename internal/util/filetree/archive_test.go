@@ -12,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -62,7 +63,7 @@ var escapes = [][]tar.Header{
 	{{Name: ".", Typeflag: tar.TypeSymlink, Linkname: "/"}},
 	{link, {Name: "link/passwd"}}, {{Name: "link/a/b"}, link},
 	{{Name: "a", Typeflag: tar.TypeLink, Linkname: "../b"}},
-	{link, {Name: "a", Typeflag: tar.TypeLink, Linkname: "link"}},
+	{link, {Name: "a", Typeflag: tar.TypeLink, Linkname: "link"}, {Name: "a/passwd"}},
 	{link, {Name: "a", Typeflag: tar.TypeLink, Linkname: "link/passwd"}},
 }
 
@@ -110,13 +111,16 @@ func TestCompressedArchives(t *testing.T) {
 		files, err := listArchive(content)
 		require.NoError(t, err, name)
 		require.Equal(t, []string{Top, "a"}, pathsOf(files), name)
-		_, err = listArchive(content[:len(content)-2])
+		_, err = listArchive(content[:len(content)-4])
 		require.Error(t, err, name)
 
-		padded := slices.Concat(content, make([]byte, 512)) // The tar of macOS pads what it writes to a pipe.
-		files, err = listArchive(padded)
-		require.NoError(t, err, name)
-		require.Equal(t, []string{Top, "a"}, pathsOf(files), name)
+		padded := slices.Clone(content)
+		for range 2 * minPadding { // The tar of macOS pads what it writes to a pipe.
+			padded = append(padded, 0)
+			files, err = listArchive(padded)
+			require.NoError(t, err, "%s with %d zeros", name, len(padded)-len(content))
+			require.Equal(t, []string{Top, "a"}, pathsOf(files), name)
+		}
 		_, err = listArchive(slices.Concat(padded, content))
 		require.ErrorContains(t, err, "further data follows", name)
 		padded[len(content)-2]++
@@ -130,7 +134,11 @@ func TestCompressedArchives(t *testing.T) {
 func TestArchiveOfAMacHasOnlyItsFiles(t *testing.T) {
 	var content bytes.Buffer
 	w := tar.NewWriter(&content)
-	for _, e := range [][2]string{{"._data", appleDoubleMagic + "attributes"}, {".DS_Store", "view"}, {"data/._own", "text"}, {"data/._own2", ""}} {
+	const stored = appleDoubleMagic + "fork"
+	for _, e := range [][2]string{
+		{"./._.", stored}, {"./", ""}, {"._data", stored}, {"data/", ""}, {".DS_Store", "view"},
+		{"data/._own", "text"}, {"data/own", ""}, {"data/font", ""}, {"data/._font", stored}, {"data/._last", stored},
+	} {
 		require.NoError(t, w.WriteHeader(&tar.Header{Name: e[0], Size: int64(len(e[1]))}))
 		_, err := io.WriteString(w, e[1])
 		require.NoError(t, err)
@@ -143,8 +151,9 @@ func TestArchiveOfAMacHasOnlyItsFiles(t *testing.T) {
 		_, err := io.Copy(&all, content)
 		return err
 	}))
-	require.Equal(t, []string{Top, "data", "data/._own", "data/._own2"}, pathsOf(a.Files))
-	require.Equal(t, "text", all.String())
+	require.Equal(t, []string{Top, "data", "data/._own", "data/own", "data/font", "data/._font", "data/._last"}, pathsOf(a.Files))
+	require.Equal(t, "text"+stored+stored, all.String())
+	require.Equal(t, 2, a.AppleDoubles)
 }
 
 func TestOneDirectoryOfAnArchive(t *testing.T) {
@@ -168,15 +177,101 @@ func TestOneDirectoryOfAnArchive(t *testing.T) {
 	}
 }
 
-func TestMaskOfAnArchivedACLIsNoPermission(t *testing.T) {
-	const stored = "\x02\x00\x00\x00\x01\x00\x06\x00\xff\xff\xff\xff\x02\x00\x06\x00\x21\x00\x00\x00\x04\x00\x04\x00\xff\xff\xff\xff"
-	for key, list := range map[string]string{
-		"SCHILY.acl.access": "user::rw-\nuser:33:rw-\ngroup::r--\nmask::rw-\nother::---\n", "SCHILY.xattr." + accessACL: stored,
-	} {
-		files, err := listArchive(archiveOf(t, tar.Header{Name: "a", Mode: 0o660, PAXRecords: map[string]string{key: list}}))
-		require.NoError(t, err)
-		require.Equal(t, File{Path: "a", Mode: 0o640, ACL: true}, files[1], key)
+func TestArchiveKeepsAttributesAndACLs(t *testing.T) {
+	const none = "\xff\xff\xff\xff"
+	const stored = aclHeader + "\x01\x00\x06\x00" + none + "\x02\x00\x06\x00\x21\x00\x00\x00" + "\x04\x00\x04\x00" + none +
+		"\x10\x00\x06\x00" + none + "\x20\x00\x00\x00" + none
+	const named = "user::rw-\nuser:www-data:rw-\ngroup::r--\nmask::rw-\nother::---\n"
+	read := func(records map[string]string) ([]File, error) {
+		return listArchive(archiveOf(t, tar.Header{Name: "a", Mode: 0o660, PAXRecords: records}))
 	}
+	for name, records := range map[string]map[string]string{
+		"GNU tar with --acls":              {"SCHILY.acl.access": strings.Replace(named, "www-data", "33", 1)},
+		"GNU tar with --acls and --xattrs": {"SCHILY.acl.access": named, "SCHILY.xattr." + accessACL: stored},
+		"bsdtar":                           {"SCHILY.acl.access": "user::rw-,group::r--,other::---,user:www-data:rw-:33,mask::rw-"},
+	} {
+		records["SCHILY.xattr.user.a%3Db"], records["SCHILY.xattr.security.selinux"] = "value", "label"
+		files, err := read(records)
+		require.NoError(t, err, name)
+		require.Equal(t, File{Path: "a", Mode: 0o640, Attributes: []Attribute{{accessACL, stored}, {"user.a=b", "value"}}}, files[1], name)
+		require.True(t, files[1].HasOwnersUpTo(33), name)
+		require.False(t, files[1].HasOwnersUpTo(32), name)
+	}
+	files, err := read(map[string]string{"SCHILY.acl.access": "user::rw-\ngroup::rw-\nother::---\n"})
+	require.NoError(t, err)
+	require.Equal(t, File{Path: "a", Mode: 0o660}, files[1], "this ACL only repeats the mode")
+	_, err = read(map[string]string{"SCHILY.acl.access": named})
+	require.ErrorContains(t, err, "--xattrs --numeric-owner")
+}
+
+func TestHardLinkToAnEntryWithoutContent(t *testing.T) {
+	hardLink := func(name, first string) tar.Header {
+		return tar.Header{Name: name, Typeflag: tar.TypeLink, Linkname: first}
+	}
+	view := tar.Header{Name: ".DS_Store", Size: 1}
+	files, err := listArchive(archiveOf(t, link, view, tar.Header{Name: "pipe", Typeflag: tar.TypeFifo},
+		hardLink("copy/link", "link"), hardLink("copy/.DS_Store", ".DS_Store"), hardLink("copy/other-pipe", "pipe")))
+	require.NoError(t, err)
+	require.Equal(t, []string{Top, "link", "copy", "copy/link"}, pathsOf(files))
+	require.Equal(t, File{Path: "copy/link", Mode: fs.ModeSymlink, Link: "/etc"}, files[3])
+	_, err = listArchive(archiveOf(t, view, hardLink("report", ".DS_Store")))
+	require.ErrorContains(t, err, "which is no earlier file", "the report would be lost")
+}
+
+func TestOnlyAFullBackupOfGNUTarIsImported(t *testing.T) {
+	for listing, complete := range map[string]bool{"Ya\x00Dsub\x00\x00": true, "Ya\x00Nunchanged\x00\x00": false} {
+		var gnu bytes.Buffer
+		w := tar.NewWriter(&gnu)
+		require.NoError(t, w.WriteHeader(&tar.Header{Name: "data", Typeflag: typeListedDir, Size: int64(len(listing))}))
+		_, err := io.WriteString(w, listing)
+		require.NoError(t, errors.Join(err, w.Close()))
+		pax := archiveOf(t, tar.Header{Name: "data", Typeflag: tar.TypeDir, PAXRecords: map[string]string{"GNU.dumpdir": listing}})
+		for _, content := range [][]byte{gnu.Bytes(), pax} {
+			files, err := listArchive(content)
+			if !complete {
+				require.ErrorContains(t, err, `lacks its file "unchanged"`)
+				continue
+			}
+			require.NoError(t, err)
+			require.Equal(t, File{Path: "data", Mode: fs.ModeDir}, files[1])
+		}
+	}
+}
+
+func TestLongListOfHolesHasARemedy(t *testing.T) {
+	holes := "1000000\n" + strings.Repeat("1\n", 2_000_000)
+	var content bytes.Buffer
+	w := tar.NewWriter(&content)
+	records := map[string]string{"GNU.SPARSE.major": "1", "GNU.SPARSE.minor": "0", "GNU.SPARSE.realsize": "1000000000"} // Package tar omits the real keys.
+	require.NoError(t, w.WriteHeader(&tar.Header{Name: "table", Size: int64(len(holes)), PAXRecords: records}))
+	_, err := io.WriteString(w, holes)
+	require.NoError(t, errors.Join(err, w.Close()))
+	_, err = listArchive(bytes.ReplaceAll(content.Bytes(), []byte("SPARSE"), []byte("sparse")))
+	require.ErrorContains(t, err, "without --sparse")
+}
+
+func TestEntryThatNoBackupHoldsIsRefusedAtOnce(t *testing.T) {
+	levels := func(count int) string { return strings.Repeat("d/", count-1) + "file" }
+	_, err := listArchive(archiveOf(t, tar.Header{Name: levels(maxLevels)}))
+	require.NoError(t, err)
+	for name, message := range map[string]string{
+		levels(maxLevels + 1): "levels of directories", levels(100_000): "levels of directories",
+		strings.Repeat("n", MaxName+1): "a name of more than", strings.Repeat(strings.Repeat("n", 100)+"/", 40) + "file": "a path of more than",
+	} {
+		a, err := OpenArchive(bytes.NewReader(archiveOf(t, tar.Header{Name: name, Size: 1})), Top)
+		require.NoError(t, err)
+		err = a.Read(func(*File, io.Reader) error { return errors.New("the content was read") })
+		require.ErrorContains(t, err, message)
+		require.Less(t, len(err.Error()), 300)
+	}
+	require.ErrorContains(t, new(File).CheckLimits(MaxEntries), "more than 2000000 files")
+
+	wide := []File{{Path: Top, Mode: fs.ModeDir}}
+	for i := range maxChildren + 1 {
+		wide = append(wide, File{Path: strconv.Itoa(i)})
+	}
+	require.NoError(t, Check(wide[:len(wide)-1]))
+	require.ErrorContains(t, Check(wide), "spread them over subdirectories")
 }
 
 func TestSparseWriterKeepsEveryByte(t *testing.T) {

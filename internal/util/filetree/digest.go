@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// TreeDigest identifies a tree whose files have their digests. It covers names, contents, links, modes and owners, but neither times nor
-// the order of the list, so a second archive of the same files has the same result. Guests store it, so it must not change.
+// TreeDigest identifies a tree whose files have their digests. It covers names, contents, links, modes and owners, but not times, attributes
+// or the order of the list, so a second archive of the same files has the same result. Guests store it, so it must not change.
 func TreeDigest(files []*File) string {
 	sorted := slices.Clone(files)
 	slices.SortFunc(sorted, func(a, b *File) int { return strings.Compare(a.Path, b.Path) })

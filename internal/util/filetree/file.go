@@ -29,10 +29,11 @@ type File struct {
 	Link, HardLink string
 	// Digest is the result of Hash, or empty if nobody has read the file.
 	Digest string
-	// Holes is how many bytes of Size need no space on a disk. ACL is true if the file has an access control list, which a tree
-	// does not keep. Walk sets neither: see Examine.
+	// Holes is how many bytes of Size need no space on a disk. Walk sets neither Holes nor Attributes: see Examine.
 	Holes int64
-	ACL   bool
+	// Attributes has the access control lists (ACLs) and the extended attributes of users, sorted by name. Linux shows the mask of an
+	// ACL as the group's permissions. Mode has only what the group itself may do, so it is also safe without the ACL.
+	Attributes []Attribute
 }
 
 // HasContent reports whether a file is the first name of a regular file.
@@ -51,14 +52,21 @@ func (f *File) DiskSize() int64 {
 	return ((f.Size-f.Holes)/blockSize + 1) * blockSize
 }
 
-// Check returns an error unless the files can be created in order without leaving their tree.
+// Check returns an error unless the files are within the limits, and can be created in order without leaving their tree.
 func Check(files []File) error {
 	if len(files) == 0 || files[0].Path != Top || files[0].Mode.Type() == fs.ModeSymlink || files[0].HardLink != "" {
 		return errors.New("the list does not begin with a directory or a file")
 	}
-	earlier := map[string]*File{Top: &files[0]}
+	earlier, children := map[string]*File{Top: &files[0]}, map[string]int{}
 	for i := 1; i < len(files); i++ {
-		if err := checkEntry(&files[i], earlier[path.Dir(files[i].Path)], earlier[files[i].HardLink]); err != nil {
+		if err := files[i].CheckLimits(i); err != nil {
+			return err
+		}
+		dir := path.Dir(files[i].Path)
+		if children[dir]++; children[dir] > maxChildren {
+			return fmt.Errorf("the directory %.100q has more than %d entries, which no backup holds: spread them over subdirectories", dir, maxChildren)
+		}
+		if err := checkEntry(&files[i], earlier[dir], earlier[files[i].HardLink]); err != nil {
 			return err
 		}
 		if earlier[files[i].Path] != nil {
@@ -69,21 +77,16 @@ func Check(files []File) error {
 	return nil
 }
 
-// Linux limits the bytes of a name, and those of a path, to which the tree's own directory adds.
-const maxName, maxPath = 255, 3500
-
 // checkEntry checks a file, given its directory and the target of its hard link. Both can be nil.
 func checkEntry(f, parent, first *File) error {
 	switch {
 	case !isInside(f.Path):
 		return fmt.Errorf("the entry %q is outside of its directory", f.Path)
-	case len(path.Base(f.Path)) > maxName || len(f.Path) > maxPath:
-		return fmt.Errorf("the name of the entry %q is too long for Linux", f.Path)
 	case parent == nil || !parent.Mode.IsDir():
 		return fmt.Errorf("the entry %q is below a link or a file", f.Path)
 	case f.HardLink != "" && (first == nil || !first.HasContent()):
 		return fmt.Errorf("the entry %q is a hard link to %q, which is no earlier file", f.Path, f.HardLink)
-	case f.Mode.Type() == fs.ModeSymlink && (f.Link == "" || len(f.Link) > maxPath):
+	case f.Mode.Type() == fs.ModeSymlink && f.Link == "":
 		return fmt.Errorf("the link %q has no valid target", f.Path)
 	}
 	return nil

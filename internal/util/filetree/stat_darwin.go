@@ -15,5 +15,5 @@ func addSystemFields(f *File, info fs.FileInfo) inode {
 	return inode{uint64(stat.Dev), stat.Ino}
 }
 
-// readACL does nothing, because the lists of macOS name users that no guest has, and do not change the mode.
-func readACL(string, *File) {}
+// readAttributes returns none, because the ACLs and the attributes of macOS mean nothing to Linux.
+func readAttributes(string) map[string]string { return nil }

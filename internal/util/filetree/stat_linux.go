@@ -3,8 +3,6 @@ package filetree
 import (
 	"io/fs"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 func addSystemFields(f *File, info fs.FileInfo) inode {
@@ -15,16 +13,4 @@ func addSystemFields(f *File, info fs.FileInfo) inode {
 		return inode{}
 	}
 	return inode{stat.Dev, stat.Ino}
-}
-
-func readACL(local string, f *File) {
-	if size, _ := unix.Lgetxattr(local, accessACL, nil); size > 0 { // Most files and some file systems have none.
-		list := make([]byte, size)
-		_, _ = unix.Lgetxattr(local, accessACL, list) // Zeros change no mode.
-		f.applyACL(list)
-	}
-	if f.Mode.IsDir() {
-		size, _ := unix.Lgetxattr(local, defaultACL, nil) // as above
-		f.ACL = f.ACL || size > 0
-	}
 }

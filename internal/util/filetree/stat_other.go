@@ -20,4 +20,4 @@ func addSystemFields(f *File, info fs.FileInfo) inode {
 
 func countHoles(string, int64) int64 { return 0 }
 
-func readACL(string, *File) {}
+func readAttributes(string) map[string]string { return nil }

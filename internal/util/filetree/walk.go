@@ -90,10 +90,10 @@ func (w *walker) describe(name, local string, info fs.FileInfo) (File, error) {
 // minSparseSize is the size below which the holes of a file do not matter.
 const minSparseSize = 1 << 20
 
-// Examine adds the holes and the ACL to a file that Walk has visited.
+// Examine adds the holes and the attributes to a file that Walk has visited.
 func Examine(local string, f *File) {
 	if f.Mode.Type() != fs.ModeSymlink {
-		readACL(local, f)
+		f.setAttributes(readAttributes(local))
 	}
 	if f.HasContent() && f.Size >= minSparseSize {
 		f.Holes = countHoles(local, f.Size)

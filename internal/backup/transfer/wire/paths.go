@@ -5,14 +5,16 @@ import (
 	"fmt"
 	"path"
 	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
 // Both sides enforce these limits on a backup.
 const (
 	// MaxEntries limits the number of files, directories and links.
-	MaxEntries = 2_000_000
+	MaxEntries = filetree.MaxEntries
 	// MaxDepth limits the number of names in a path.
-	MaxDepth = 512
+	MaxDepth = filetree.MaxDepth
 	// MaxOutsideLinks limits the length of Result.OutsideLinks.
 	MaxOutsideLinks = 4
 	maxPatterns     = 32
