@@ -34,7 +34,7 @@ services:
     image: ` + registryHost + `/miniflux:2
     command: [sh, -ec, "/usr/bin/git init --bare /repos/app.git; exec /usr/sbin/sshd -D -e -h /keys/host -o AuthorizedKeysFile=/keys/user.pub -o StrictModes=no"]
     restart: always
-    ports: ["2222:22"]
+    ports: ["2222:22", "80:80"]
     volumes: ["./keys:/keys:ro", "repos:/repos"]
 volumes: {repos: {}}
 `

@@ -61,9 +61,13 @@ func newShop(t testing.TB) *project {
 	return &project{world: w, registry: startRegistry(t, w), dir: t.TempDir()}
 }
 
-// pageScripts returns the shell blocks below a heading of the page.
-func pageScripts(t *testing.T, heading string) (scripts []string) {
-	page, err := os.ReadFile("../../docs/move-a-project.md")
+// pageScripts returns the shell blocks below a heading of docs/move-a-project.md.
+func pageScripts(t *testing.T, heading string) []string {
+	return scriptsOf(t, "move-a-project.md", heading)
+}
+
+func scriptsOf(t *testing.T, name, heading string) (scripts []string) {
+	page, err := os.ReadFile("../../docs/" + name)
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
@@ -99,7 +103,7 @@ func (p *project) startPlainDocker(t *testing.T) {
 	p.sh(t, `kubectl infra ssh old -- 'timeout 300 sh -c "until infra-compose check 2>&1 | grep newer.infra-controller; do sleep 1; done"'`)
 	require.Empty(t, p.sh(t, "docker ps --all --quiet"))
 	p.restartOwner("")
-	p.sh(t, "kubectl infra scp compose.yaml old:/root/; docker compose up --wait; docker tag "+registryHost+"/miniflux:2 busybox")
+	p.sh(t, "kubectl infra scp compose.yaml old:/root/; docker compose up --wait; docker tag "+registryHost+"/miniflux:2 debian")
 }
 
 // killAt kills a deploy when it prints a line.

@@ -35,15 +35,15 @@ const (
 	registryPassword = "the-registry-password"
 )
 
-// packPrograms writes a file system with BusyBox, this machine's PostgreSQL and Miniflux. Its entry point
+// packPrograms writes a file system with BusyBox, Miniflux, and this machine's PostgreSQL and tar. Its entry point
 // takes the same variables as that of the official image.
 const packPrograms = `
 postgres=$(ls -d /usr/lib/postgresql/* | tail -n 1)
-programs=$(echo $postgres/bin/postgres $postgres/bin/initdb $postgres/bin/pg_isready $postgres/bin/psql $postgres/bin/pg_dump)
+programs=$(echo $postgres/bin/postgres $postgres/bin/initdb $postgres/bin/pg_isready $postgres/bin/psql $postgres/bin/pg_dump /usr/bin/tar)
 libraries=$(ldd $programs $postgres/lib/dict_snowball.so $postgres/lib/plpgsql.so | grep -o '/[^ ]* (' | tr -d ' (' | sort -u)
 tar -c --dereference --hard-dereference --absolute-names --exclude=bitcode --exclude='llvmjit*' $programs $libraries $postgres/lib /usr/share/postgresql /usr/share/zoneinfo/UTC | tar -x 2>/dev/null
 install -D /usr/bin/busybox bin/busybox || install -D /bin/busybox bin/busybox
-for applet in sh cat test touch sleep tar; do ln -s busybox bin/$applet; done
+for applet in sh cat test touch sleep; do ln -s busybox bin/$applet; done
 ln -s $programs bin
 install -D "$0" usr/bin/miniflux
 install -d -m 1777 tmp
