@@ -67,6 +67,7 @@ func (p *Project) planBuilds() error {
 				return fmt.Errorf("service %s: %w", name, err)
 			}
 			p.warnOfDevelopment(&c)
+			p.noteBuiltProgram(c.Image, drafts[name].Dockerfile)
 		}
 	}
 	if err := p.readContexts(); err != nil {

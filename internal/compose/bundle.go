@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -63,7 +64,7 @@ type Bundle struct {
 	running []string
 	// pulled has those of them that are not built.
 	pulled []string
-	// programs has the result of programOf for each of the running services.
+	// programs has the name of each pulled service's image, without its registry and its tag.
 	programs map[string]string
 	// WithACL names the uploaded files whose access control lists the archive lacks. Only Project.Bundle sets it.
 	WithACL []string
@@ -80,8 +81,10 @@ type manifest struct {
 	Variables []string `json:"variables,omitempty"`
 	Filled    []string `json:"filled,omitempty"`
 	Values    []string `json:"values,omitempty"`
-	// BlankFiles counts, for each service, the entries of env_file that were missing or had no variables.
-	BlankFiles map[string]int `json:"blankFiles,omitempty"`
+	// EnvFiles names the variables in each env_file, by the service and the file's path below root.
+	EnvFiles map[string]map[string][]string `json:"envFiles,omitempty"`
+	// BuiltPrograms has the names that the Compose file gives to built images, and the digests of their Dockerfiles.
+	BuiltPrograms []string `json:"builtPrograms,omitempty"`
 }
 
 func lines(name string, items []string) entry {
@@ -97,7 +100,8 @@ func (b *Bundle) Revision() string { return project.Digest(b.archive) }
 
 // Bundle reads the mounted files, and packs the project. The largest mounts become targets until the rest fits into a Secret.
 func (p *Project) Bundle(s Settings) (*Bundle, error) {
-	b := &Bundle{manifest: manifest{Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles, BuildsAll: p.buildsAll, BlankFiles: p.blankFiles}}
+	b := &Bundle{manifest: manifest{Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles, BuildsAll: p.buildsAll}}
+	b.EnvFiles, b.BuiltPrograms = p.envFiles, sets.List(p.builtPrograms)
 	b.Values = sets.List(p.values.Clone().Delete(b.Services...).Delete(""))
 	for _, name := range slices.Sorted(maps.Keys(p.variables)) {
 		if value := p.variables[name]; value != nil {
@@ -231,9 +235,9 @@ func Open(archive []byte) (*Bundle, error) {
 			name, _, _ := strings.Cut(line, " ")
 			if b.running = append(b.running, name); !strings.Contains(line, " "+project.BuiltRepository+" ") {
 				b.pulled = append(b.pulled, name)
-			}
-			if fields := strings.Fields(line); len(fields) > 4 {
-				b.programs[name] = programOf(fields[3], fields[4])
+				if fields := strings.Fields(line); len(fields) > 4 {
+					b.programs[name] = path.Base(fields[4])
+				}
 			}
 		}
 	}

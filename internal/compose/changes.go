@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/distribution/reference"
@@ -16,16 +17,20 @@ import (
 
 // This file compares a project with the revision that Options.Deployed has returned.
 
-// programOf returns the name of an image without its registry and its tag. A built image has only the hash of its inputs.
-func programOf(image, repository string) string {
-	if repository == project.BuiltRepository {
-		return image
+// program returns the name of a service's image without its registry and its tag, or "" if that image is built.
+func (s *service) program() string {
+	if name := reference.FamiliarName(s.image); name != project.BuiltRepository {
+		return path.Base(name)
 	}
-	return path.Base(repository)
+	return ""
 }
 
-func (s *service) program() string {
-	return programOf(reference.FamiliarString(s.image), reference.FamiliarName(s.image))
+// noteBuiltProgram records what identifies a built image after its service is renamed. Its name may be empty.
+func (p *Project) noteBuiltProgram(image string, dockerfile []byte) {
+	p.builtPrograms.Insert(project.Digest(dockerfile)[:16])
+	if named, err := reference.ParseNormalizedNamed(image); err == nil {
+		p.builtPrograms.Insert(path.Base(reference.FamiliarName(named)))
+	}
 }
 
 // DeployedServices returns the names of the services in the deployed revision.
@@ -33,14 +38,18 @@ func (p *Project) DeployedServices() []string { return p.earlier.Services }
 
 // IsAnother reports whether no service name, image name or volume of the deployed revision remains.
 func (p *Project) IsAnother() bool {
-	programs := sets.New(slices.Collect(maps.Values(p.earlier.programs))...)
+	before := sets.New(p.earlier.BuiltPrograms...).Insert(slices.Collect(maps.Values(p.earlier.programs))...)
+	now := p.builtPrograms.Clone()
+	for _, s := range p.services {
+		now.Insert(s.program())
+	}
 	for _, v := range p.model.Volumes {
-		if p.earlier.volumes.Has(v.Name) {
+		if slices.Contains(slices.Collect(maps.Values(p.earlier.volumes)), v.Name) {
 			return false
 		}
 	}
-	return len(p.earlier.Services) > 0 && !sets.KeySet(p.model.Services).HasAny(p.earlier.Services...) &&
-		!slices.ContainsFunc(p.services, func(s service) bool { return programs.Has(s.program()) })
+	unknownBuild := p.earlier.builds && len(p.earlier.BuiltPrograms) == 0 && len(p.Builds) > 0 // c55998ae has recorded none.
+	return len(p.earlier.Services) > 0 && !sets.KeySet(p.model.Services).HasAny(p.earlier.Services...) && before.Intersection(now).Len() == 0 && !unknownBuild
 }
 
 // Differences describes why the project may be another application, although something remains. Many projects have a service
@@ -54,7 +63,7 @@ func (p *Project) Differences() (list []string) {
 	}
 	for _, s := range p.services {
 		was, is := p.earlier.programs[s.name], s.program()
-		if was != "" && was != is && !project.IsBuilt(was) && !project.IsBuilt(is) {
+		if was != "" && is != "" && was != is {
 			list = append(list, fmt.Sprintf("the service %s runs %s instead of %s", s.name, is, was))
 		}
 	}
@@ -62,7 +71,7 @@ func (p *Project) Differences() (list []string) {
 }
 
 // LostVariables returns the variables that the project still uses, that had a value in the deployed revision, and that are now unset
-// or empty. It includes those of an env_file, and all variables that a service loses because such a file is now missing or blank.
+// or empty. It includes those of an env_file, and all that such a file has set if it is now missing or blank.
 func (p *Project) LostVariables() []string {
 	lost := sets.New[string]()
 	for _, name := range p.earlier.Variables {
@@ -73,15 +82,47 @@ func (p *Project) LostVariables() []string {
 		}
 	}
 	for _, s := range p.services {
-		lostFile := p.blankFiles[s.name] > p.earlier.BlankFiles[s.name]
-		for name, was := range p.earlier.services[s.name].Environment {
-			is, remains := p.model.Services[s.name].Environment[name]
-			if ptr.Deref(was, "") != "" && ptr.Deref(is, "") == "" && (s.fromFiles.Has(name) || !remains && lostFile) {
+		before, now := p.earlier.services[s.name].Environment, p.model.Services[s.name].Environment
+		for name := range s.fromFiles {
+			if ptr.Deref(before[name], "") != "" && ptr.Deref(now[name], "") == "" {
 				lost.Insert(name)
+			}
+		}
+		for file, names := range p.envFiles[s.name] {
+			for _, name := range p.earlier.EnvFiles[s.name][file] {
+				was, is := unescape(ptr.Deref(before[name], "")), ptr.Deref(now[name], "")
+				if len(names) == 0 && was != "" && was != is && (is == "" || s.fromFiles.Has(name)) { // Another file may have a default.
+					lost.Insert(name)
+				}
 			}
 		}
 	}
 	return sets.List(lost)
+}
+
+// unescape returns the value that a string in compose.json stands for.
+func unescape(value string) string { return strings.ReplaceAll(value, "$$", "$") }
+
+// DisplacedVolumes returns the services that no longer mount a volume of the deployed revision, if no other service does either.
+// It omits a service that has one of the imported volumes in its place. Only a guest knows whether a volume has data.
+func (p *Project) DisplacedVolumes(imported []project.Target) (list []project.Stranded) {
+	mounted := sets.New[string]()
+	for _, key := range p.mountedVolumes() {
+		mounted.Insert(p.model.Volumes[key].Name)
+	}
+	for _, s := range p.services {
+		for _, old := range p.earlier.services[s.name].Volumes {
+			isImported := func(v types.ServiceVolumeConfig) bool {
+				return v.Target == old.Target && slices.ContainsFunc(imported, func(t project.Target) bool { return t.Name() == v.Source })
+			}
+			if name := p.earlier.volumes[old.Source]; name != "" && !mounted.Has(name) && !slices.ContainsFunc(p.model.Services[s.name].Volumes, isImported) {
+				list = append(list, project.Stranded{Service: s.name, Message: fmt.Sprintf(
+					"the service %s would start without any data that it has kept at %s, which stays in the volume %s: to keep using it, mount that volume again",
+					s.name, old.Target, old.Source)})
+			}
+		}
+	}
+	return list
 }
 
 // NewExternalVolumes returns the external volumes that an active service mounts, and that none mounted in the deployed revision.

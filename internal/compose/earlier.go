@@ -20,10 +20,12 @@ type earlierRevision struct {
 	sources sets.Set[string]
 	// services has the mounts and the variables of each service.
 	services map[string]earlierService
-	// volumes has the names of the volumes in Docker. mountedVolumes has those that a running service mounts.
-	volumes, mountedVolumes sets.Set[string]
-	// programs is that of the Bundle.
+	// volumes has the name of each volume in Docker by its key. mountedVolumes has the names of those that a running service mounts.
+	volumes        map[string]string
+	mountedVolumes sets.Set[string]
+	// programs and builds are those of the Bundle.
 	programs map[string]string
+	builds   bool
 	manifest
 }
 
@@ -35,8 +37,8 @@ type earlierService struct {
 type earlierMount struct{ Source, Target string }
 
 func readEarlierRevision(b *Bundle) (earlierRevision, error) {
-	r := earlierRevision{digests: map[string]string{}, sources: sets.New[string](), programs: b.programs, manifest: b.manifest}
-	r.volumes, r.mountedVolumes = sets.New[string](), sets.New[string]()
+	r := earlierRevision{digests: map[string]string{}, sources: sets.New[string](), programs: b.programs, builds: b.Builds(), manifest: b.manifest}
+	r.volumes, r.mountedVolumes = map[string]string{}, sets.New[string]()
 	entries, err := b.entries()
 	if err != nil {
 		return r, err
@@ -70,13 +72,13 @@ func (r *earlierRevision) readModel(content []byte, running []string) error {
 		return err
 	}
 	r.services = model.Services
-	for _, v := range model.Volumes {
-		r.volumes.Insert(v.Name)
+	for key, v := range model.Volumes {
+		r.volumes[key] = v.Name
 	}
 	for name, s := range r.services {
 		for _, v := range s.Volumes {
 			if r.sources.Insert(v.Source); slices.Contains(running, name) {
-				r.mountedVolumes.Insert(model.Volumes[v.Source].Name)
+				r.mountedVolumes.Insert(r.volumes[v.Source])
 			}
 		}
 	}

@@ -84,15 +84,19 @@ func parseEnvFile(r io.Reader, name string, variables map[string]string, lookup 
 	return dotenv.ParseWithFormat(bytes.NewReader(content), name, variables, lookup, dotenv.DotEnv)
 }
 
-// isBlank reports whether an env_file is missing or sets no variable, as if a CI job had written a missing secret to it.
-func isBlank(name string) bool {
-	content, err := os.ReadFile(name)
-	if err != nil {
-		return true
-	}
+// noteEnvFile records the variables of a service's env_file. All files outside the project count as one, because a CI job gives
+// them random names.
+func (p *Project) noteEnvFile(service, written string) {
+	content, _ := os.ReadFile(p.localPath(written)) // An optional file may be missing.
 	variables := map[string]string{}
-	err = parseEnvFile(bytes.NewReader(content), name, variables, func(string) (string, bool) { return "set", true })
-	return err == nil && len(variables) == 0
+	if parseEnvFile(bytes.NewReader(content), written, variables, func(string) (string, bool) { return "set", true }) != nil {
+		return // The file has another format, or resolveFiles reports the error.
+	}
+	if p.envFiles[service] == nil {
+		p.envFiles[service] = map[string][]string{}
+	}
+	file := p.uploadPath(written)
+	p.envFiles[service][file] = append(p.envFiles[service][file], slices.Sorted(maps.Keys(variables))...)
 }
 
 // decodeUTF16 converts text that starts with the byte order mark of UTF-16, as Windows PowerShell writes it.

@@ -87,8 +87,9 @@ type Project struct {
 	values sets.Set[string]
 	// variables has the value of each variable that the project uses, or nil if it is not set.
 	variables map[string]*string
-	// blankFiles is that of the manifest.
-	blankFiles map[string]int
+	// envFiles and builtPrograms are those of the manifest.
+	envFiles      map[string]map[string][]string
+	builtPrograms sets.Set[string]
 	// profiles are the active profiles. choseProfiles is true if the user has selected them, or none.
 	profiles      []string
 	choseProfiles bool
@@ -101,7 +102,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	p := &Project{uploads: map[string]*upload{}, directories: sets.New[string](), values: sets.New[string](), variables: map[string]*string{}}
 	p.builtImages, p.contexts = map[string]string{}, map[string]*buildContext{}
 	p.guestPaths, p.writtenDirectories, p.externalVolumes = sets.New[string](), sets.New[string](), sets.New[string]()
-	p.blankFiles = map[string]int{}
+	p.envFiles, p.builtPrograms = map[string]map[string][]string{}, sets.New[string]()
 	invalid := p.parse(ctx, o)
 	if invalid != nil { // A service may depend on one whose profile the deployed revision has.
 		all, chose := o, p.choseProfiles
@@ -212,13 +213,15 @@ func (p *Project) configureLoader(o *loader.Options) {
 	if o.Interpolate == nil {                                  // compose-go also calls this function before it reads the files.
 		return
 	}
-	lookup := o.Interpolate.LookupValue
-	o.Interpolate.LookupValue = func(name string) (string, bool) {
-		value, found := lookup(name)
-		if name != "PWD" && name != "COMPOSE_PROJECT_NAME" {
-			p.use(name, value, found)
-		}
-		return value, found
+	substitute := o.Interpolate.Substitute // An included file has its own LookupValue, but inherits this function.
+	o.Interpolate.Substitute = func(text string, lookup template.Mapping) (string, error) {
+		return substitute(text, func(name string) (string, bool) {
+			value, found := lookup(name)
+			if name != "PWD" && name != "COMPOSE_PROJECT_NAME" {
+				p.use(name, value, found)
+			}
+			return value, found
+		})
 	}
 }
 
@@ -251,11 +254,9 @@ func (p *Project) resolveFiles(s types.ServiceConfig) (types.ServiceConfig, erro
 		}
 	}
 	for i := range s.EnvFiles {
+		p.noteEnvFile(s.Name, s.EnvFiles[i].Path)
 		s.EnvFiles[i].Path = p.localPath(s.EnvFiles[i].Path)
 		s.EnvFiles[i].Format = cmp.Or(s.EnvFiles[i].Format, unicodeFormat)
-		if isBlank(s.EnvFiles[i].Path) {
-			p.blankFiles[s.Name]++
-		}
 	}
 	for i := range s.LabelFiles {
 		s.LabelFiles[i] = p.localPath(s.LabelFiles[i])

@@ -17,16 +17,19 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
-// Skip replaces the skipped mounts. It stores each path in a form that applies to any checkout.
+// Skip adds skipped mounts, or forgets the earlier ones if a path is empty. It stores each path in a form that applies to any checkout.
 func (p *Project) Skip(s *Settings, written []string) error {
 	earlier := s.Transfers.Placeholders
-	s.Skipped, s.Transfers.Placeholders = nil, nil
+	s.Skipped, s.Transfers.Placeholders = slices.Clone(s.Skipped), slices.Clone(earlier)
+	if slices.Contains(written, "") {
+		s.Skipped, s.Transfers.Placeholders = nil, nil
+	}
 	for _, name := range written {
-		if name == "" {
-			continue
-		}
 		below := p.uploadPath(name)
-		if p.uploads[below] == nil {
+		switch {
+		case name == "" || p.uploads[below] != nil && p.isSkipped(s, below):
+			continue
+		case p.uploads[below] == nil:
 			return fmt.Errorf("%q: the project uploads no such path: write it as the Compose file does", name)
 		}
 		s.Skipped = append(s.Skipped, project.MountName(below))

@@ -49,6 +49,11 @@ func TestSkippedMountsApplyToAnyCheckout(t *testing.T) {
 	assert.Equal(t, []string{"./data", "../dump.sql"}, s.Skipped)
 	assert.True(t, s.Transfers.Placeholders[0].Mode.IsDir())
 	assert.True(t, s.Transfers.Placeholders[1].Mode.IsRegular())
+	require.NoError(t, p.Skip(&s, []string{"db/data", "data"}))
+	assert.Equal(t, []string{"./data", "../dump.sql", "./db/data"}, s.Skipped, "the advice to skip one mount must not upload another")
+	require.NoError(t, p.Skip(&s, []string{"data", ""}))
+	assert.Equal(t, []string{"./data"}, s.Skipped)
+	assert.Len(t, s.Transfers.Placeholders, 1)
 
 	for _, released := range []string{"db/data/", "/home/other/app/db/data", `.\db\data`, `C:\app\db\data`} {
 		_, _, packed := pack(t, project, Options{}, Settings{Skipped: []string{released}})

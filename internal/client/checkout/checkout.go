@@ -25,7 +25,7 @@ import (
 
 // Instructions has the values of the flags of one deploy.
 type Instructions struct {
-	// Skipped replaces the skipped mounts, unless it is empty.
+	// Skipped adds to the skipped mounts. An empty path forgets the earlier ones.
 	Skipped []string
 	// Imports and ImportDirs have the form VOLUME=PATH.
 	Imports, ImportDirs, Replaced []string
@@ -91,10 +91,8 @@ func (c *Checkout) settings() (settings compose.Settings, _ error) {
 	if !c.Exists { // The Secret has outlasted a deleted project.
 		settings.Transfers.Targets = nil
 	}
-	if len(c.Skipped) > 0 {
-		if err := c.Project.Skip(&settings, c.Skipped); err != nil {
-			return settings, fmt.Errorf("--skip-mount %w", err)
-		}
+	if err := c.Project.Skip(&settings, c.Skipped); err != nil {
+		return settings, fmt.Errorf("--skip-mount %w", err)
 	}
 	return settings, nil
 }

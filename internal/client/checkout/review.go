@@ -28,10 +28,13 @@ func (c *Checkout) Review(ctx context.Context, plan *project.Plan) error {
 
 // ReviewSecrets is like Review if no guest has a plan. A new guest restores the files of the deployed revision.
 func (c *Checkout) ReviewSecrets(ctx context.Context, wanted *compose.Bundle) error {
-	if c.Deployed == nil {
+	if c.Deployed == nil || c.Project == nil || c.IsCopy {
 		return nil
 	}
-	return c.checkDeletions(ctx, wanted.Deletions(c.Deployed))
+	if err := c.checkDeletions(ctx, wanted.Deletions(c.Deployed)); err != nil {
+		return err
+	}
+	return c.checkStranded(ctx, c.Project.DisplacedVolumes(wanted.Transfers.Targets))
 }
 
 // onceForEachMount returns a function that selects the mounts of the user's files, unless they are replaced. A guest that repeats a

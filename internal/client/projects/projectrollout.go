@@ -41,9 +41,8 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 		err = p.save(ctx, u.Secret)
 	case err != nil && !r.Applied && r.State != rollout.Switching:
 		err = fmt.Errorf("nothing was changed: %w", err)
-	case err == nil && r.Files.Fills() && !r.SkipBackup:
-		u.backUpNewData(ctx, p.stored.Guest())
 	}
+	u.hasNewData = err == nil && r.Files.Fills() && !r.SkipBackup
 	return p.stored.Infra, err
 }
 

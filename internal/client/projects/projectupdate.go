@@ -43,6 +43,8 @@ type ProjectUpdate struct {
 	AwaitFirstGuest func(context.Context, *client.Deployment) (*client.Deployment, error)
 
 	runner *runnerSession
+	// hasNewData is true if an update in place has filled a target.
+	hasNewData bool
 }
 
 // Close ends the connection to the guest.
@@ -134,6 +136,14 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *client.Deployment) (_
 	}
 	u.backUpNewData(ctx, g)
 	return g.Deployment, nil
+}
+
+// BackUpImports backs up the data that Update has sent, if any. It follows the conclusion of a replacement, which a guest that restores
+// this backup must not find open.
+func (u *ProjectUpdate) BackUpImports(ctx context.Context, g client.DeclaredGuest) {
+	if u.hasNewData {
+		u.backUpNewData(ctx, g)
+	}
 }
 
 func (u *ProjectUpdate) backUpNewData(ctx context.Context, g client.DeclaredGuest) {

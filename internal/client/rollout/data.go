@@ -97,17 +97,19 @@ func (r *Rollout) verifyRevision(audit *project.Result) error {
 	if audit.Substitution != "" {
 		return &RunnerError{Outcome: project.Failed, Message: printable.Message(audit.Substitution)}
 	}
-	if r.plan == nil || r.State != Updated || r.Kind == project.Rollback {
+	if r.Kind != project.Deploy {
 		return nil
 	}
-	for _, change := range r.plan.Changes {
-		if i := slices.IndexFunc(change.Files, func(mount string) bool { return slices.Contains(audit.Kept, mount) }); i >= 0 {
-			name := printable.Message(project.MountName(change.Files[i]))
-			return fmt.Errorf("the project is updated, but %s lacks your changes, because the guest has written there during the deploy: "+
-				"to keep that data, deploy with --skip-mount %s; to discard it, deploy with --replace-data %[2]s", name, printable.ShellQuote(name))
-		}
+	missed := audit.Missed
+	for _, change := range cmp.Or(r.plan, &project.Plan{}).Changes {
+		missed = append(missed, slices.DeleteFunc(slices.Clone(change.Files), func(mount string) bool { return !slices.Contains(audit.Kept, mount) })...)
 	}
-	return nil
+	if len(missed) == 0 {
+		return nil
+	}
+	name := printable.Message(project.MountName(missed[0]))
+	return fmt.Errorf("the project runs, but %s lacks your changes, because the guest has written there during a deploy: "+
+		"to keep that data, deploy with --skip-mount %s; to discard it, deploy with --replace-data %[2]s", name, printable.ShellQuote(name))
 }
 
 // Conclude shows the backups of the last replacement, if the rollout has reached a result. The same command then replaces the data

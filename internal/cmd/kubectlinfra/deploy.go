@@ -82,7 +82,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringArrayVar(&o.EnvFiles, "env-file", nil, "File with the project's variables. You can repeat the flag. Defaults to .env.")
 	flags.StringArrayVar(&o.Profiles, "profile", nil, `Profile whose services also run. You can repeat the flag. "" selects none.`)
 	flags.StringVar(&o.registryAuth, "registry-auth", "", `Docker's config.json with the passwords for private images. "" removes the passwords.`)
-	flags.StringArrayVar(&o.instructions.Skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. You can repeat the flag. "" uploads all again.`)
+	flags.StringArrayVar(&o.instructions.Skipped, "skip-mount", nil, `Mounted path whose contents are not uploaded, such as ./data. It adds to the paths of earlier deploys, and "" forgets those. You can repeat the flag.`)
 	flags.StringArrayVar(&o.instructions.Imports, "import", nil, "Fill a named volume or an absolute mount that has no data: VOLUME=SOURCE, where SOURCE is a directory, "+
 		"a tar file that may be compressed with gzip, Zstandard or bzip2, or - for the standard input. You can repeat the flag. It is not remembered.")
 	flags.StringArrayVar(&o.instructions.ImportDirs, "import-dir", nil, `Import only one directory of a source: VOLUME=DIRECTORY, where "." is all of it. You can repeat the flag.`)

@@ -81,6 +81,8 @@ func (r *deployRun) apply(ctx context.Context, wanted *client.Deployment) (err e
 	}
 	r.warnOfRecovery(ctx, g)
 	r.conclude(ctx, false)
+	r.update.BackUpImports(ctx, g)
+	r.steps.show("")
 	return r.offerRestore(ctx, g)
 }
 

@@ -177,8 +177,10 @@ type Result struct {
 	Holding    Holding               `json:"holding,omitzero"`
 	Difference Difference            `json:"difference,omitzero"`
 	Replaced   Replaced              `json:"replaced,omitzero"`
-	// Kept has the mounts, below Root, that lack the files of the active revision, because they are data.
-	Kept []string `json:"kept,omitempty"`
+	// Kept has the mounts, below Root, that lack the files of the active revision, because they are data. Missed has those of them
+	// for which a deploy has brought an edit.
+	Kept   []string `json:"kept,omitempty"`
+	Missed []string `json:"missed,omitempty"`
 	// Substitution says why an earlier revision runs instead of the deployed one, if it does.
 	Substitution string `json:"substitution,omitempty"`
 	// Digest identifies the files that Seal has accepted.

@@ -18,7 +18,7 @@ const (
 	Pause Operation = "Pause"
 	// Renew extends the session's pause.
 	Renew Operation = "Renew"
-	// Audit returns Replaced, Kept and Substitution. It changes nothing.
+	// Audit returns Replaced, Kept, Missed and Substitution. It changes nothing.
 	Audit Operation = "Audit"
 	// Conclude says that the user has seen the backups of Replaced.
 	Conclude Operation = "Conclude"

@@ -23,5 +23,6 @@
 //	.state/stable          a link to the last revision that has worked for some time
 //	.state/mounts/KEY      the record of an upload
 //	.state/mounts/KEY.next the digest of the upload that replaces a mount after this backup
+//	.state/mounts/KEY.missed an edited file that the mount has not received
 //	.state/runner/         saved images, the results of builds, transfers and replacements, rejected images, used pull tokens, and the last answers of the registries
 package runner

@@ -16,6 +16,25 @@ import (
 // maxDeletedNames limits the bytes of the names in a project.Deletion, so that the plan fits into an answer.
 const maxDeletedNames = 128 << 10
 
+// addMountChanges completes a plan, given the state of each upload.
+func (r *Runner) addMountChanges(plan *project.Plan, old, v *revision, q *project.Request, states map[string]uploadState) {
+	for _, u := range v.uploads {
+		switch {
+		case u.version > 0 || u.digest == noUpload || u.isIn(q.Replacements):
+		case states[u.key] == uploadOutdated:
+			plan.Deletions = append(plan.Deletions, r.deletedFiles(old, v, u)...)
+		case r.keeps(u):
+			plan.Unapplied = append(plan.Unapplied, r.unappliedChanges(old, v, u)...)
+		}
+	}
+	if q.Kind == project.Rollback {
+		plan.Unapplied, plan.Stranded = nil, nil
+	}
+	for _, d := range plan.Deletions {
+		plan.Details = append(plan.Details, describeDeletion(d))
+	}
+}
+
 // lackingFiles lists the entries of an upload that a revision has no file for, and that a function selects.
 func lackingFiles(v *revision, u upload, earlier []entry, selected func(entry) bool) project.Deletion {
 	d, size := project.Deletion{Mount: u.path}, 0
@@ -62,10 +81,11 @@ func (f files) unappliedChanges(old, v *revision, u upload) []project.Unapplied 
 	earlier, _ := entries(old.file("files"), v, u) // The active revision may have no copy.
 	changes := project.Unapplied{Deletion: lackingFiles(v, u, earlier, func(e entry) bool { return statedir.Exists(f.Path(project.Root, e.path)) })}
 	incoming, _ := entries(v.file("files"), v, u) // fingerprint has read them.
+	missed := statedir.Text(f.missedFile(u.key))
 	for _, e := range incoming {
-		own := v.file("files/" + e.path)
-		if !e.IsDir() && !e.hasCopy(own, old.file("files/"+e.path)) && !e.hasCopy(own, f.Path(project.Root, e.path)) {
-			changes.Edited = project.MountName(e.path)
+		own, name := v.file("files/"+e.path), project.MountName(e.path)
+		if !e.IsDir() && (name == missed || !e.hasCopy(own, old.file("files/"+e.path))) && !e.hasCopy(own, f.Path(project.Root, e.path)) {
+			changes.Edited = name
 			break
 		}
 	}
@@ -73,6 +93,30 @@ func (f files) unappliedChanges(old, v *revision, u upload) []project.Unapplied 
 		return nil
 	}
 	return []project.Unapplied{changes}
+}
+
+// missedFile names an edit that the active revision has brought to a small mount, but that came too late, because the guest had
+// written there since the plan. A repeated deploy must not take it for applied.
+func (f files) missedFile(key string) string { return f.State("mounts", key+".missed") }
+
+// noteMissedEdits updates each missedFile in a switch that a user has asked for.
+func (r *Runner) noteMissedEdits(old, v *revision) error {
+	for _, u := range v.uploads {
+		var changes []project.Unapplied
+		if u.version == 0 && r.keeps(u) {
+			changes = r.unappliedChanges(old, v, u)
+		}
+		var err error
+		if len(changes) > 0 && changes[0].Edited != "" {
+			err = r.Write(r.missedFile(u.key), []byte(changes[0].Edited))
+		} else if statedir.Exists(r.missedFile(u.key)) {
+			err = r.Remove(r.missedFile(u.key))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // hasCopy reports whether another path has the same content or the same link as an entry, which is at the path own.
@@ -99,6 +143,9 @@ func (r *Runner) audit() project.Result {
 		for _, u := range v.uploads {
 			if r.keeps(u) {
 				result.Kept = append(result.Kept, u.path)
+			}
+			if statedir.Exists(r.missedFile(u.key)) && r.keeps(u) && len(r.unappliedChanges(v, v, u)) > 0 {
+				result.Missed = append(result.Missed, u.path)
 			}
 		}
 	}

@@ -177,13 +177,7 @@ func (c *commits) editFiles(m *committedMount) (ordinary refusal) {
 		return ordinary
 	}
 	m.skipped = true
-	r := refusal{remedy: "--skip-mount './" + m.dir + "'"}
-	for _, s := range c.services {
-		if s.mount != nil && s.mount.skipped {
-			r.flags.Skipped = append(r.flags.Skipped, s.mount.dir)
-		}
-	}
-	return r
+	return refusal{"--skip-mount './" + m.dir + "'", checkout.Instructions{Skipped: []string{m.dir}}}
 }
 
 // files returns the checkout of the present commit after its build.

@@ -147,6 +147,22 @@ func TestServiceDoesNotStartWithoutItsData(t *testing.T) {
 	}
 }
 
+func TestNeitherANestedVolumeNorAReadOnlyMountHidesARename(t *testing.T) {
+	t.Parallel()
+	for _, mounts := range []string{`"%s:/data", "logs:/data/logs"`, `"%s:/data:ro"`} {
+		p := newPipeline(t)
+		checkOut := func(volume string) {
+			p.checkOut(withServices(fmt.Sprintf(`store: {image: "app:1", volumes: [`+mounts+`]}`, volume), "old: {}, new: {}, logs: {}"))
+		}
+		checkOut("old")
+		p.requireDeployed(checkout.Instructions{})
+		p.put(p.Path("/volumes/compose_old/rows"), "data")
+		p.put(p.Path("/volumes/compose_logs/today"), "data")
+		checkOut("new")
+		p.requireRefused("--accept 'empty-service=store'")
+	}
+}
+
 func TestImportTakesThePlaceOfTheOldVolume(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t)
@@ -199,23 +215,31 @@ func TestFreshCheckoutIsNoEditOfAMountWithData(t *testing.T) {
 func TestDeployFailsIfTheGuestWritesToAMountBeforeItsUpdate(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t)
-	for _, page := range []string{"first", "second"} {
-		p.checkOut(withServices(`web: {image: "app:1", volumes: ["./site:/site"]}`, "", "site/index", page))
-		if page == "first" {
-			p.requireDeployed(checkout.Instructions{})
-		}
+	checkOut := func(image, page string) {
+		p.checkOut(withServices(`web: {image: "`+image+`", volumes: ["./site:/site"]}`, "", "site/index", page))
 	}
+	checkOut("app:1", "first")
+	p.requireDeployed(checkout.Instructions{})
+	checkOut("app:1", "second")
 	p.onStop = func(*fakeContainer) { p.put(p.mounted("site/session"), "saved") }
-	require.ErrorContains(t, p.tryToDeploy(checkout.Instructions{}, false), "./site lacks your changes")
+	for range 2 { // The user retries the job.
+		require.ErrorContains(t, p.tryToDeploy(checkout.Instructions{}, false), "./site lacks your changes")
+	}
+	checkOut("app:2", "second")
+	p.requireRefused(`your change of "./site/index" would not be deployed`)
+	p.requireDeployed(checkout.Instructions{Skipped: []string{"./site"}})
 	require.Equal(t, map[string]string{"index": "first", "session": "saved"}, filesIn(t, p.mounted("site")))
 }
 
-func TestFileOfTheGuestCanBeMounted(t *testing.T) {
+func TestAbsoluteMountCanBeAFileButNoLink(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t)
-	p.put(p.Path("/opt/shop/licence"), "key")
-	p.checkOut(withServices(`web: {image: "app:1", volumes: ["/opt/shop/licence:/licence:ro"]}`, ""))
+	p.put(p.Path("/opt/shop/license"), "key")
+	p.checkOut(withServices(`web: {image: "app:1", volumes: ["/opt/shop/license:/license:ro"]}`, ""))
 	p.requireDeployed(checkout.Instructions{})
+	require.NoError(t, os.Symlink("shop", p.Path("/opt/current")))
+	p.checkOut(withServices(`web: {image: "app:1", volumes: ["/opt/current:/app:ro"]}`, ""))
+	p.requireRefused("mount /opt/shop instead")
 }
 
 func mustMarshal(t *testing.T, value any) string {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -80,10 +81,10 @@ func abandoned(old, v *revision) (places []dataPlace) {
 	return places
 }
 
-// displacement is a place to which a service could write, and which that service no longer mounts.
+// displacement is a place that a service no longer mounts.
 type displacement struct {
 	dataPlace
-	// successor is the service in the new revision, and instead has what it mounts at or below the same target.
+	// successor is the service in the new revision, and instead has its new mounts at or below the same target.
 	successor string
 	instead   []dataPlace
 }
@@ -96,10 +97,13 @@ func displacements(old, v *revision) (list []displacement) {
 		if s == nil && !stays {
 			s = renamed(old, v, place)
 		}
-		if s == nil || !place.writable || place.isIn(v.placesOf(s)) {
+		if s == nil || place.isIn(v.placesOf(s)) {
 			continue
 		}
-		instead := slices.DeleteFunc(v.placesOf(s), func(other dataPlace) bool { return !project.Within(other.target, place.target) })
+		instead := slices.DeleteFunc(v.placesOf(s), func(other dataPlace) bool {
+			isSame := func(earlier dataPlace) bool { return earlier.name() == other.name() && earlier.target == other.target }
+			return !project.Within(other.target, place.target) || slices.ContainsFunc(old.placesOf(old.service(place.service)), isSame)
+		})
 		if len(instead) > 0 || !stays {
 			list = append(list, displacement{place, s.name, instead})
 		}
@@ -176,4 +180,16 @@ func hasFiles(dir string) (found bool) {
 		return nil
 	})
 	return found
+}
+
+// checkNewDirectories refuses a new absolute mount that leads through a symbolic link, because every backup would then lack it.
+func (f files) checkNewDirectories(old, v *revision) error {
+	for _, dir := range v.lines("directories") {
+		target, err := filepath.EvalSymlinks(f.Path(dir))
+		if err == nil && target != f.Path(dir) && !slices.Contains(old.lines("directories"), dir) {
+			return fmt.Errorf("the mount %s cannot be backed up, because it is a symbolic link in the guest: mount %s instead",
+				dir, path.Join("/", strings.TrimPrefix(target, f.Root)))
+		}
+	}
+	return nil
 }

@@ -118,7 +118,7 @@ func TestPlainDeployCancelsAReplacementThatHasNotBegun(t *testing.T) {
 
 	l.replaces = nil
 	clear(l.runs)
-	l.mustDeploy(rollout.Updated)
+	l.failToDeploy("./site lacks your changes")
 	require.FileExists(t, l.site("orders"))
 	l.requireGreen()
 }

@@ -222,6 +222,11 @@ func (r *Runner) plan(ctx context.Context, v *revision, q *project.Request) (*pr
 	if err := r.addImageVolumes(ctx, v, old); err != nil {
 		return nil, err
 	}
+	if q.Kind == project.Deploy {
+		if err := r.checkNewDirectories(old, v); err != nil {
+			return nil, err
+		}
+	}
 	f := facts{uploads: map[string]uploadState{}, hasData: map[string]bool{}}
 	if f.volumes, err = r.docker.Volumes(ctx); err != nil {
 		return nil, err
@@ -251,21 +256,7 @@ func (r *Runner) plan(ctx context.Context, v *revision, q *project.Request) (*pr
 		return nil, err
 	}
 	plan.Warnings = slices.Concat(plan.Warnings, r.otherFiles(v, q.Kind, q.Replacements), r.registryWarnings(v))
-	for _, u := range v.uploads {
-		switch {
-		case u.version > 0 || u.digest == noUpload || u.isIn(q.Replacements):
-		case f.uploads[u.key] == uploadOutdated:
-			plan.Deletions = append(plan.Deletions, r.deletedFiles(old, v, u)...)
-		case r.keeps(u):
-			plan.Unapplied = append(plan.Unapplied, r.unappliedChanges(old, v, u)...)
-		}
-	}
-	if q.Kind == project.Rollback {
-		plan.Unapplied, plan.Stranded = nil, nil
-	}
-	for _, d := range plan.Deletions {
-		plan.Details = append(plan.Details, describeDeletion(d))
-	}
+	r.addMountChanges(plan, old, v, q, f.uploads)
 	plan.Details = append(plan.Details, r.movedBases(old, v)...)
 	return plan, nil
 }

@@ -58,6 +58,9 @@ func (r *Runner) switchTo(ctx context.Context, a *verdict.Attempt, log io.Writer
 	if warnings, err = r.updateUploads(ctx, old, v); err != nil {
 		return nil, err
 	}
+	if a.Requested() && v.lastUpdate().Kind != project.Revert {
+		_ = r.noteMissedEdits(old, v) // A full disk must not prevent a rollback, and this deploy learns of the edits anyway.
+	}
 	unapplied, err := r.applyTransfers(ctx, old, v)
 	if err != nil {
 		return nil, err
