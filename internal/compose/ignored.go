@@ -116,7 +116,7 @@ func askGit(ctx context.Context, top string, names []string) (ignored []bool, _ 
 	const fieldsPerAnswer, patternField = 4, 2
 	fields := strings.Split(string(output), "\x00")
 	if len(fields) != len(names)*fieldsPerAnswer+1 {
-		return nil, fmt.Errorf("git check-ignore has failed: %s", cmp.Or(strings.TrimSpace(messages.String()), fmt.Sprint(err)))
+		return nil, fmt.Errorf("git check-ignore has failed, as it does if a submodule is not checked out: %s", cmp.Or(strings.TrimSpace(messages.String()), fmt.Sprint(err)))
 	}
 	for i := range names {
 		pattern := fields[i*fieldsPerAnswer+patternField]

@@ -219,7 +219,9 @@ func (p *Project) placeInGuest(user, dir string, use usage) error {
 	case system || use == asFile || use == readOnly && showsSystem || project.Within(dir, "/etc") && err == nil && !info.IsDir():
 		p.warnf("the %s mounts the guest's own %s, which is not backed up", user, dir)
 	default:
-		p.warnf("the %s mounts the guest's own %s, which is backed up, and starts empty unless --import fills it", user, dir)
+		if !p.earlier.sources.Has(dir) {
+			p.warnf("the %s mounts the guest's own %s, which is backed up, and starts empty unless --import fills it", user, dir)
+		}
 		if p.directories.Insert(dir); use == readWrite {
 			p.writtenDirectories.Insert(dir)
 		}

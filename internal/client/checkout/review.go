@@ -81,7 +81,7 @@ func (c *Checkout) checkDeletions(ctx context.Context, deletions []project.Delet
 			}
 		}
 		return fmt.Errorf("your copy lacks %s. Copy them into your checkout, or add --skip-mount %s, with which this and later deploys leave that mount alone. "+
-			"To delete them, add --replace-data %[2]s", lacking, printable.ShellQuote(printable.Message(project.MountName(d.Mount))))
+			"To delete them, add --replace-data %[2]s. If a build fills that mount, let .gitignore name the directory itself", lacking, printable.ShellQuote(printable.Message(project.MountName(d.Mount))))
 	}
 	return nil
 }
