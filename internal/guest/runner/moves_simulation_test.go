@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -234,12 +235,13 @@ func (m *moves) deployAny(replaces []string) {
 }
 
 // describeSources returns a value that changes with the files that --replace-data names.
-func (m *moves) describeSources() (text string) {
+func (m *moves) describeSources() string {
+	var text strings.Builder
 	for _, target := range m.replaces {
 		dir := map[string]string{"db": filepath.Join(m.dir, "db"), "./site": m.own("")}[target]
-		text += target + fmt.Sprint(filesIn(m.t, dir))
+		fmt.Fprint(&text, target, filesIn(m.t, dir))
 	}
-	return text
+	return text.String()
 }
 
 func (m *moves) deployAndVerify() error {

@@ -89,12 +89,13 @@ func (p *pipeline) requireDeployed(flags checkout.Instructions) {
 // requireRefused checks that both a dry run and a deploy fail with a remedy, and change nothing.
 func (p *pipeline) requireRefused(remedy string) {
 	p.t.Helper()
-	before := statedir.Text(p.secrets(project.KeyArchive))
+	revision := func() string { return project.Digest([]byte(statedir.Text(p.secrets(project.KeyArchive)))) }
+	before := revision()
 	for _, dryRun := range []bool{true, false} {
 		require.ErrorContains(p.t, p.tryToDeploy(checkout.Instructions{}, dryRun), remedy)
 		require.Empty(p.t, p.history)
 	}
-	require.True(p.t, before == statedir.Text(p.secrets(project.KeyArchive)), "the Secret has changed")
+	require.Equal(p.t, before, revision())
 }
 
 func (p *pipeline) mounted(name string) string { return p.Path(project.Root, "project", name) }

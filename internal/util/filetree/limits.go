@@ -12,8 +12,10 @@ const (
 	MaxEntries = 2_000_000
 	// MaxDepth limits the number of names in an absolute path.
 	MaxDepth = 512
-	// MaxName limits the bytes of the name of a file or of an extended attribute, and MaxAttribute those of an attribute's value.
-	MaxName, MaxAttribute = 255, 64 << 10
+	// MaxName limits the bytes of the name of a file or of an extended attribute.
+	MaxName = 255
+	// MaxAttribute limits the bytes of an extended attribute's value.
+	MaxAttribute = 64 << 10
 )
 
 // maxChildren limits the entries of one directory, because a backup has 64 MiB for their metadata.
