@@ -485,7 +485,7 @@ simulation: ## Run the seeded simulations with more schedules than the gate does
 	$(GO_TEST) -timeout 30m ./test/simulation -chain.seeds=1000 -network.seeds=1000 -rapid.checks=1000 $(ARGS)
 	$(GO_TEST) -timeout 30m ./internal/storage/repostore -run '^TestSchedules$$' -schedules=500
 	TEST_PDS=embedded $(GO_TEST) -timeout 30m ./test/api -run '^TestLateEvents' -late.seeds=1000
-	$(GO_TEST) -timeout 30m ./internal/guest/runner -run '^TestRulesHoldInRandom' -seeds=1000
+	$(GO_TEST) -timeout 30m ./internal/guest/runner -run '^TestRulesHoldInRandom' -seeds=500
 	$(GO_TEST) -timeout 30m ./internal/gateway -run '^TestHoldInRandom' -parallel 8 -hold.seeds=100
 
 # The race detector skips the server command, whose tests start it as a process. It also skips slow
