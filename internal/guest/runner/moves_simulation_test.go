@@ -31,25 +31,29 @@ type moves struct {
 	serial int
 	// written has the target of each file that a service has written, and that is not known to be discarded.
 	written map[string]string
-	// saved has the last backup of a file that was taken during a command that named its target.
-	saved map[string]namedBackup
+	// saved has the backups of a file that were taken during commands that named its target.
+	saved map[string]namedBackups
 	// command identifies the sources of the running --replace-data, or is empty. named has the targets of the last such command.
 	command string
 	named   []string
-	// unseen has the backups of discarded data that no command has shown, the oldest first.
-	unseen []namedBackup
+	// unseen has the backups of each discarded file, the oldest first, until a command has shown one of them.
+	unseen []namedBackups
 	// interrupted has the commands that have failed since a deploy has last succeeded.
 	interrupted []string
 }
 
-type namedBackup struct{ id, command string }
+// namedBackups has the IDs of some backups, and the command of the last one.
+type namedBackups struct {
+	ids     []string
+	command string
+}
 
 func TestRulesHoldInRandomMoves(t *testing.T) {
 	t.Parallel()
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			t.Parallel()
-			m := &moves{laptop: newLaptop(t, true), random: rand.New(rand.NewPCG(uint64(seed), 1)), written: map[string]string{}, saved: map[string]namedBackup{}}
+			m := &moves{laptop: newLaptop(t, true), random: rand.New(rand.NewPCG(uint64(seed), 1)), written: map[string]string{}, saved: map[string]namedBackups{}}
 			m.onBackup = m.backUpNamedData
 			m.onStop = func(c *fakeContainer) {
 				if m.random.IntN(3) == 0 {
@@ -93,15 +97,15 @@ func (m *moves) write(service string) {
 }
 
 func (m *moves) backUpNamedData() string {
-	backup := namedBackup{project.Digest([]byte(m.next())), m.command}
+	id := project.Digest([]byte(m.next()))
 	m.requireNoLoss()
 	repeats := len(m.unseen) > 0 && m.unseen[len(m.unseen)-1].command == m.command
 	for name, target := range m.written {
 		if m.command != "" && slices.Contains(m.replaces, target) && !repeats {
-			m.saved[name] = backup
+			m.saved[name] = namedBackups{append(m.saved[name].ids, id), m.command}
 		}
 	}
-	return backup.id
+	return id
 }
 
 // requireNoLoss notes the backups of the files that are gone.
@@ -110,11 +114,10 @@ func (m *moves) requireNoLoss() {
 		if statedir.Exists(m.place(name)) {
 			continue
 		}
-		backup, named := m.saved[name]
+		backups, named := m.saved[name]
 		require.True(m.t, named, "%s is lost", name)
-		if delete(m.written, name); !slices.ContainsFunc(m.unseen, func(b namedBackup) bool { return b.id == backup.id }) {
-			m.unseen = append(m.unseen, backup)
-		}
+		delete(m.written, name)
+		m.unseen = append(m.unseen, backups)
 	}
 }
 
@@ -239,7 +242,7 @@ func (m *moves) describeSources() string {
 	var text strings.Builder
 	for _, target := range m.replaces {
 		dir := map[string]string{"db": filepath.Join(m.dir, "db"), "./site": m.own("")}[target]
-		fmt.Fprint(&text, target, filesIn(m.t, dir))
+		fmt.Fprint(&text, target, project.Digest(fmt.Append(nil, filesIn(m.t, dir))))
 	}
 	return text.String()
 }
@@ -253,7 +256,9 @@ func (m *moves) deployAndVerify() error {
 	_, err := m.tryDeploy()
 	m.t.Log(m.replaces, filepath.Base(m.source), err)
 	m.requireNoLoss()
-	m.unseen = slices.DeleteFunc(m.unseen, func(b namedBackup) bool { return slices.Contains(m.backupsShown, b.id) })
+	m.unseen = slices.DeleteFunc(m.unseen, func(b namedBackups) bool {
+		return slices.ContainsFunc(b.ids, func(id string) bool { return slices.Contains(m.backupsShown, id) })
+	})
 	m.interrupted, m.command = append(m.interrupted, m.command), ""
 	if err != nil {
 		return err
