@@ -50,8 +50,8 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 		}
 		if info.Subresource == "" && mapperOf(info.Resource) != nil {
 			r = r.WithContext(deployment.WithBody(r.Context(), body))
-			if patch && appliesDeclaration(body, apply) {
-				r = r.WithContext(repostore.WithApply(r.Context()))
+			if patch {
+				r = r.WithContext(repostore.WithApplyIf(r.Context(), func() bool { return appliesDeclaration(body, apply) }))
 			}
 			if patch && patchesOnlyOwnership(body) {
 				r = r.WithContext(repostore.TrustView(r.Context()))

@@ -76,10 +76,10 @@ func CheckOutcome(d *Deployment) (reached bool, err error) {
 
 // AwaitOutcome waits until the given version of a deployment, or a later one, has reached its desired state or has failed.
 // It calls progress whenever the reason for waiting changes, and returns the last version that it has seen.
-func (c *Client) AwaitOutcome(ctx context.Context, first *Deployment, clk clock.WithDelayedExecution, progress func(message string)) (last *Deployment, err error) {
+func (c *Client) AwaitOutcome(ctx context.Context, first *Deployment, progress func(message string)) (last *Deployment, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watched := obstacles{clock: clk, expire: cancel, lasted: map[obstacle]time.Duration{}}
+	watched := obstacles{clock: clock.RealClock{}, expire: cancel, lasted: map[obstacle]time.Duration{}}
 	defer watched.stop()
 	var shown string
 	judge := func(d *Deployment) (bool, error) {

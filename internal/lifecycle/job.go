@@ -86,13 +86,21 @@ func (o *Observed) outcome(status *v1alpha1.EphemeralInfraStatus, results []resu
 	failed := func(r result) bool {
 		return r.phase() == v1alpha1.ContractPhaseFailed || d.isJob() && r.configured == metav1.ConditionFalse && r.observed.Status.HeldAt != nil
 	}
-	hasRun := func(r result) bool {
-		return modeLive.want(d.contract(r.name)) == wantRequested && r.observed != nil && Finished(r.observed)
-	}
 	interrupted := func(r result) bool {
-		return hasRun(r) && d.contract(r.name).UserData != "" && !endedByItself(r.observed)
+		c := d.contract(r.name)
+		if modeLive.want(c) != wantRequested || c.UserData == "" {
+			return false
+		}
+		if r.observed != nil {
+			return !endedByItself(r.observed)
+		}
+		cc, lookedUp := o.Found[r.name]
+		return lookedUp && cc == nil // Its deletion has ended the guest, or has removed the evidence of its success.
 	}
-	changed := func(r result) bool { return hasRun(r) && !d.ranCurrentSpec(d.contract(r.name), r.observed) }
+	changed := func(r result) bool {
+		c := d.contract(r.name)
+		return modeLive.want(c) == wantRequested && r.observed != nil && !d.ranCurrentSpec(c, r.observed)
+	}
 	idle := func(r result) bool {
 		return r.configured == metav1.ConditionTrue && r.current != nil && r.current.Spec.UserData != ""
 	}
@@ -111,7 +119,7 @@ func (o *Observed) outcome(status *v1alpha1.EphemeralInfraStatus, results []resu
 	case late:
 		return model.Stalled(v1alpha1.ReasonDeadlineExceeded, "the deadline passed before the contracts had finished; raise ttlSeconds, or set endWhen to Deadline if this is the expected end")
 	case slices.ContainsFunc(results, interrupted):
-		return model.Stalled(v1alpha1.ReasonReleased, "these guests ended before they had powered off: "+joinNames(explained(results, interrupted, result.why)))
+		return model.Stalled(v1alpha1.ReasonReleased, "these guests were released or deleted before they had powered off: "+joinNames(explained(results, interrupted, result.why)))
 	case slices.ContainsFunc(results, changed):
 		return model.Stalled("Changed", "these contracts changed after they were requested, so their current spec has not run: "+namesOf(results, changed)+"; delete the job, and create it again")
 	case !d.recordEnded() && d.hasWork(v1alpha1.ContractReleased) && !d.hasWork(v1alpha1.ContractRequested):

@@ -53,3 +53,11 @@ func TestEditOfAFinishedContractFailsTheJob(t *testing.T) {
 	require.NotNil(t, failed)
 	require.Equal(t, "Changed", failed.Reason)
 }
+
+// A deletion of its ComputeContract also ends a guest as Released, so that phase alone proves no success.
+func TestDeletedComputeContractFailsTheJob(t *testing.T) {
+	d := infra(requested).withEntry("einfra-web-front/7").withPhase("Released")
+	d.Kind, d.Spec.Contracts[0].UserData = KindEphemeralInfra, "#!/bin/sh"
+	o := &Observed{Deployment: d, Now: now, Found: map[string]*v1alpha1.ComputeContract{"front": nil}}
+	require.True(t, meta.IsStatusConditionTrue(Decide(o).Status.Conditions, v1alpha1.ConditionFailed))
+}

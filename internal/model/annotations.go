@@ -25,7 +25,7 @@ const AnnotationRestored = "infra.socialweb.computer/restored"
 // and "false" if the contract names one. If it is absent, the default for that guest is Release.
 const AnnotationStopByDefault = "infra.socialweb.computer/stop-by-default"
 
-// AnnotationSandbox is "true" on an EphemeralInfra that `run` or `create --ttl` has made. It is no job, so it is Ready while
+// AnnotationSandbox is "true" on an EphemeralInfra that `run` or `create --ttl` has made. It is not a job, so it is Ready while
 // its guest runs, and its deadline is no failure.
 const AnnotationSandbox = "infra.socialweb.computer/sandbox"
 

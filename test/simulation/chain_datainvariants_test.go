@@ -9,6 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -263,6 +264,19 @@ func (c *chain) mayEndWithData(g *disk) bool {
 	return c.hasData(g) && (g.unreachable || g.aborted || g.stopsFirst || successor != g && successor.userData != "")
 }
 
+// onlyLacksCurrentSpec reports whether a deployment would be Ready if its guest had applied the current spec. The
+// guest is then outdated, or its user data has failed, and it has no other fault.
+func (s *site) onlyLacksCurrentSpec(conditions []metav1.Condition, requests []v1alpha1.ContractRequest) bool {
+	reasons := []string{"Changed", v1alpha1.ReasonReplacing, v1alpha1.ReasonReplacementFailed, v1alpha1.ReasonUserDataFailed}
+	if !slices.Contains(reasons, conditionOf(conditions, v1alpha1.ConditionReady).Reason) {
+		return false
+	}
+	cc := s.contracts.items[requests[0].ComputeContract]
+	others := fault.With(cc.Status.Conditions, v1alpha1.ConditionConfigured, nil)
+	return fault.Judge(others, cc.Spec.PowerState == v1alpha1.PowerStopped).DeploymentReady == nil &&
+		conditionOf(conditions, v1alpha1.ConditionRecordValid).Status != metav1.ConditionFalse
+}
+
 // checkDataServed checks D6.
 func (s *site) checkDataServed() {
 	v := s.views[dataInfra]
@@ -270,9 +284,7 @@ func (s *site) checkDataServed() {
 		return
 	}
 	ready, backedUp := conditionOf(v.Status.Conditions, v1alpha1.ConditionReady), conditionOf(v.Status.Conditions, v1alpha1.ConditionBackedUp)
-	// A guest of an earlier spec, or one whose user data has failed, is not Ready. The next check shows whether it serves.
-	excused := ready.Reason == conditionOf(v.Status.Conditions, v1alpha1.ConditionContractsCurrent).Reason || ready.Reason == v1alpha1.ReasonUserDataFailed
-	if ready.Status != metav1.ConditionTrue && !excused || backedUp.Status != metav1.ConditionTrue || len(v.Status.Replacements) > 0 {
+	if ready.Status != metav1.ConditionTrue && !s.onlyLacksCurrentSpec(v.Status.Conditions, v.Status.Requests) || backedUp.Status != metav1.ConditionTrue || len(v.Status.Replacements) > 0 {
 		s.violate("D6: %s does not settle: %+v", dataInfra, v.Status.Conditions)
 	}
 	if g := s.guestOf(s.contracts.items[v.Status.Requests[0].ComputeContract]); g != s.data.owner || !g.serves() || s.now.Sub(s.data.newest.Time) > day/2 {

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"k8s.io/utils/clock"
-
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/model"
@@ -32,7 +30,7 @@ func (f *factory) waitForOutcome(ctx context.Context, s Streams, c *client.Clien
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var last string
-	final, err := c.AwaitOutcome(waiting, d, clock.RealClock{}, func(message string) {
+	final, err := c.AwaitOutcome(waiting, d, func(message string) {
 		last = message
 		fmt.Fprintf(s.Out, "Waiting for %s: %s\n", d.Arg(), message)
 	})

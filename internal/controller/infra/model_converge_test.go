@@ -120,14 +120,20 @@ func (m *model) round() {
 	}
 }
 
+// keptAfterFailure reports whether a deployment is a job that stays for a day because its guest has failed.
+func keptAfterFailure(d *lifecycle.Deployment) bool {
+	failed := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionFailed)
+	return d.DeletionTimestamp == nil && failed != nil && failed.Reason == v1alpha1.ReasonFailed
+}
+
 // checkSettled checks that the state of every deployment matches its spec.
 func (m *model) checkSettled() {
 	for k, d := range m.at().deployments {
 		if c := refused(d); c != nil {
 			m.invariants.fail("%s: nothing is refused any more, but the condition is %+v", k, c)
 		}
-		if failed := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionFailed); d.DeletionTimestamp == nil && failed != nil && failed.Reason == v1alpha1.ReasonFailed {
-			continue // A failed job is kept for a day.
+		if keptAfterFailure(d) {
+			continue
 		}
 		if d.DeletionTimestamp != nil || d.Status.EndedAt != nil {
 			m.invariants.fail("%s is still there: deleted %s, ended %s", k, d.DeletionTimestamp, d.Status.EndedAt)

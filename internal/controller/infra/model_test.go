@@ -414,12 +414,17 @@ func TestModel(t *testing.T) {
 		m.now = m.now.Add(time.Hour)
 		m.settle()
 		m.checkSettled()
+		for k, d := range m.at().deployments {
+			if k.Kind == lifecycle.KindEphemeralInfra && !keptAfterFailure(d) {
+				m.invariants.fail("%s is there after its deadline", k)
+			}
+		}
 		m.note("the failed jobs expire")
 		m.now = m.now.Add(24 * time.Hour)
 		m.settle()
 		for k := range m.at().deployments {
 			if k.Kind == lifecycle.KindEphemeralInfra {
-				m.invariants.fail("%s is there after its deadline", k)
+				m.invariants.fail("%s is there a day after its deadline", k)
 			}
 		}
 	})

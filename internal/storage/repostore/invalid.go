@@ -15,13 +15,17 @@ import (
 
 type applyKey struct{}
 
-// WithApply marks a request as an apply of the declaration. Its success tells the client that the record
-// has this declaration, so it fails while the record is invalid, even if it changes nothing.
-func WithApply(ctx context.Context) context.Context { return context.WithValue(ctx, applyKey{}, true) }
+// WithApplyIf marks a request as an apply of the declaration if applies returns true. The success of an apply tells the
+// client that the record has this declaration, so it fails while the record is invalid, even if it changes nothing.
+// The function is called only for an invalid record.
+func WithApplyIf(ctx context.Context, applies func() bool) context.Context {
+	return context.WithValue(ctx, applyKey{}, applies)
+}
 
 // refuseApply returns an error if the request applies a declaration that an invalid record contradicts.
 func (s *Store) refuseApply(ctx context.Context, ref objectdb.Ref, st objectdb.Stamp, obj runtime.Object) error {
-	if ctx.Value(applyKey{}) == nil || st.Invalid == "" || st.Orphaned() || s.mapper.Binding(obj).RepoName == "" {
+	applies, marked := ctx.Value(applyKey{}).(func() bool)
+	if !marked || st.Invalid == "" || st.Orphaned() || s.mapper.Binding(obj).RepoName == "" || !applies() {
 		return nil
 	}
 	return s.invalidRecord(ref, st)

@@ -176,3 +176,14 @@ func TestDescribeShowsAnEditOfTheRecord(t *testing.T) {
 		return nil
 	})
 }
+
+func TestSandboxIsReadyWhileItRuns(t *testing.T) {
+	t.Parallel()
+	install(t)
+	ed, name, script := editor(t), harness.Name(t), filepath.Join(t.TempDir(), "setup.sh")
+	require.NoError(t, os.WriteFile(script, []byte("#!/bin/sh\ntrue\n"), 0o600))
+	ed.Run(t, "infra", "create", name, "--ttl=1h", "--user-data", script)
+	require.Contains(t, ed.Run(t, "infra", "wait", "einf/"+name, "--timeout=1m"), "is ready")
+	require.Equal(t, "True", conditionOf(t, ed, "einf/"+name, "Ready"))
+	ed.Run(t, "delete", "einf", name)
+}
