@@ -2,6 +2,7 @@ package atproto
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -47,6 +48,9 @@ func (r *DIDResolver) Resolve(ctx context.Context, did string) (*identity.Identi
 	}
 	var ident *identity.Identity
 	b, err := r.get(ctx, target, maxDIDDocument)
+	if d.Method() == "plc" && errors.Is(err, documentStatusError(http.StatusNotFound)) && !deniesDID(b, did) {
+		err = fmt.Errorf("%w: something other than a directory answered that %s does not exist", ErrDirectoryUnavailable, target)
+	}
 	if err != nil {
 		err = fmt.Errorf("DID document of %s: %w", did, err)
 	} else {
@@ -56,6 +60,13 @@ func (r *DIDResolver) Resolve(ctx context.Context, did string) (*identity.Identi
 		err = fmt.Errorf("%w at %s (%w)", ErrNoWebDocument, target, err)
 	}
 	return ident, err
+}
+
+// deniesDID reports whether the body of an error comes from a did:plc directory, which names the DID in
+// a JSON object. A reverse proxy also answers 404 while the directory behind it is stopped.
+func deniesDID(body []byte, did string) bool {
+	var denial struct{ Message string }
+	return json.Unmarshal(body, &denial) == nil && strings.Contains(denial.Message, did)
 }
 
 // documentURL returns the URL of a DID document.
@@ -108,7 +119,7 @@ func (r *DIDResolver) ResolveHandle(ctx context.Context, handle string) (*identi
 	return ident, nil
 }
 
-// get fetches a small document without following redirects.
+// get fetches a small document without following redirects. With ErrRepoNotFound, it returns the body of the error.
 func (r *DIDResolver) get(ctx context.Context, target string, limit int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
@@ -125,7 +136,8 @@ func (r *DIDResolver) get(ctx context.Context, target string, limit int64) ([]by
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusNotFound, http.StatusGone:
-		return nil, fmt.Errorf("%w: HTTP %d", ErrRepoNotFound, resp.StatusCode)
+		b, _ := io.ReadAll(io.LimitReader(resp.Body, limit)) // A partial body is no denial.
+		return b, fmt.Errorf("%w: %w", ErrRepoNotFound, documentStatusError(resp.StatusCode))
 	default:
 		return nil, fmt.Errorf("%w: %w from %s", ErrDirectoryUnavailable, documentStatusError(resp.StatusCode), req.URL.Host)
 	}

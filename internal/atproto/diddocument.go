@@ -8,15 +8,18 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 )
 
+// maxDocumentEntries is the number of entries that are read from each list in a DID document.
+const maxDocumentEntries = 256
+
 // parseDocument decodes the DID document of an account. The DID specification allows forms that
 // atproto does not use, such as an object as a service's endpoint. Such entries are for other
 // software, and are ignored.
 func parseDocument(did string, data []byte) (*identity.Identity, error) {
 	var doc struct {
-		DID                syntax.DID        `json:"id"`
-		AlsoKnownAs        []json.RawMessage `json:"alsoKnownAs"`
-		VerificationMethod []json.RawMessage `json:"verificationMethod"`
-		Service            []json.RawMessage `json:"service"`
+		DID                syntax.DID                          `json:"id"`
+		AlsoKnownAs        [maxDocumentEntries]json.RawMessage `json:"alsoKnownAs"`
+		VerificationMethod [maxDocumentEntries]json.RawMessage `json:"verificationMethod"`
+		Service            [maxDocumentEntries]json.RawMessage `json:"service"`
 	}
 	if err := json.Unmarshal(data, &doc); err != nil {
 		return nil, fmt.Errorf("DID document of %s: %w: %w", did, ErrBadData, err)
@@ -26,9 +29,9 @@ func parseDocument(did string, data []byte) (*identity.Identity, error) {
 	}
 	ident := identity.ParseIdentity(&identity.DIDDocument{
 		DID:                doc.DID,
-		AlsoKnownAs:        decodable[string](doc.AlsoKnownAs),
-		VerificationMethod: decodable[identity.DocVerificationMethod](doc.VerificationMethod),
-		Service:            decodable[identity.DocService](doc.Service),
+		AlsoKnownAs:        decodable[string](doc.AlsoKnownAs[:]),
+		VerificationMethod: decodable[identity.DocVerificationMethod](doc.VerificationMethod[:]),
+		Service:            decodable[identity.DocService](doc.Service[:]),
 	})
 	return &ident, nil
 }
@@ -36,6 +39,9 @@ func parseDocument(did string, data []byte) (*identity.Identity, error) {
 // decodable returns the entries that have the form of T.
 func decodable[T any](entries []json.RawMessage) (out []T) {
 	for _, entry := range entries {
+		if entry == nil {
+			break
+		}
 		var value T
 		if json.Unmarshal(entry, &value) == nil {
 			out = append(out, value)

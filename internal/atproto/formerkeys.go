@@ -19,8 +19,9 @@ import (
 // until the next write. The did:plc directory records all keys of an account. A did:web has no
 // history.
 
-// maxAuditLog limits the size of an account's did:plc audit log, in bytes.
-const maxAuditLog = 2 << 20
+// maxAuditLog limits the size of an account's did:plc audit log, in bytes. Real entries exceed that
+// size before there are maxAuditEntries of them.
+const maxAuditLog, maxAuditEntries = 2 << 20, 4096
 
 // historyTTL is how long an account's PDS and former keys are cached.
 const historyTTL = 5 * time.Minute
@@ -48,7 +49,7 @@ func (r *DIDResolver) FormerKeys(ctx context.Context, did string) ([]atcrypto.Pu
 	if err != nil {
 		return nil, fmt.Errorf("former keys of %s: %w", did, err)
 	}
-	var log []struct {
+	var log [maxAuditEntries]struct {
 		Nullified bool
 		Operation struct {
 			SigningKey          string // used by the legacy operation format
@@ -59,7 +60,7 @@ func (r *DIDResolver) FormerKeys(ctx context.Context, did string) ([]atcrypto.Pu
 		return nil, fmt.Errorf("former keys of %s: %w: %w", did, ErrBadData, err)
 	}
 	var keys []atcrypto.PublicKey
-	for _, e := range log {
+	for _, e := range &log {
 		text := e.Operation.VerificationMethods["atproto"]
 		if text == "" {
 			text = e.Operation.SigningKey

@@ -216,7 +216,11 @@ func TestResolveDID(t *testing.T) {
 		h    http.HandlerFunc
 		want error
 	}{
-		"not found":     {did, status(404), ErrRepoNotFound},
+		"not found": {did, func(w http.ResponseWriter, _ *http.Request) {
+			reply(w, 404, map[string]any{"message": "DID not registered: " + did})
+		}, ErrRepoNotFound},
+		"proxy":         {did, status(404), ErrDirectoryUnavailable},
+		"API gateway":   {did, func(w http.ResponseWriter, _ *http.Request) { reply(w, 404, map[string]any{"message": "no route"}) }, ErrDirectoryUnavailable},
 		"tombstone":     {did, status(410), ErrRepoNotFound},
 		"down":          {did, status(500), ErrUnavailable},
 		"redirect":      {did, status(302), ErrUnavailable},
