@@ -20,11 +20,12 @@ const (
 	DefaultExportTimeout = 2 * time.Minute
 	// DefaultReadAttempts is the maximum number of attempts for a read.
 	DefaultReadAttempts = 3
-	// DefaultMaxExportBytes limits the size of an export.
-	DefaultMaxExportBytes = 512 << 20
-	// maxResponseBytes limits the size of every response except an export. The largest legitimate
-	// response is a page of 100 records of 1 MB each.
-	maxResponseBytes = 128 << 20
+	// DefaultMaxExportBytes limits the size of an export, and DefaultMaxAnonymousExportBytes that of a client
+	// without credentials, whose account may belong to anybody.
+	DefaultMaxExportBytes, DefaultMaxAnonymousExportBytes = 512 << 20, 32 << 20
+	// maxResponseBytes limits the size of a JSON response. It is enough for one record of 1 MiB in
+	// which every character is escaped.
+	maxResponseBytes = 8 << 20
 )
 
 // Config configures a Client. PDS and DID are required, and the other fields are optional.
@@ -61,7 +62,7 @@ type Config struct {
 	// ReadAttempts is the maximum number of attempts for a read. A read that times out is not
 	// retried. ReadAttempts defaults to DefaultReadAttempts.
 	ReadAttempts int
-	// MaxExportBytes limits the size of an export. It defaults to DefaultMaxExportBytes.
+	// MaxExportBytes limits the size of an export. The default depends on Auth.
 	MaxExportBytes int64
 	// UserAgent is sent with each request. It defaults to "infra-apiserver".
 	UserAgent string
@@ -103,7 +104,9 @@ func (c Config) complete() (Config, error) {
 		c.ReadAttempts = DefaultReadAttempts
 	}
 	if c.MaxExportBytes <= 0 {
-		c.MaxExportBytes = DefaultMaxExportBytes
+		if c.MaxExportBytes = DefaultMaxExportBytes; c.Auth == nil {
+			c.MaxExportBytes = DefaultMaxAnonymousExportBytes
+		}
 	}
 	if c.UserAgent == "" {
 		c.UserAgent = defaultUserAgent

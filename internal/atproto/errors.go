@@ -53,8 +53,10 @@ var (
 	// signature.
 	ErrBadData = errors.New("PDS sent bad data")
 	// ErrIncomplete means that an export lacked blocks, because the repository changed during the
-	// export.
+	// export or is too large.
 	ErrIncomplete = errors.New("incomplete export")
+
+	errOversized = fmt.Errorf("%w: it exceeds the size limit", ErrBadData)
 )
 
 // RateLimitError reports when a rate limit resets. It matches ErrRateLimited.

@@ -2,13 +2,14 @@ package atproto
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 )
 
 // Export implements Repo.
-func (c *Client) Export(ctx context.Context, collections []string) (map[Key]Record, Commit, error) {
+func (c *Client) Export(ctx context.Context, collections []string) (map[Key]EncodedRecord, Commit, error) {
 	bounded, cancel := context.WithTimeout(ctx, c.cfg.ExportTimeout)
 	defer cancel()
 	t := c.newTree(collections, c.cfg.MaxExportBytes)
@@ -22,16 +23,19 @@ func (c *Client) Export(ctx context.Context, collections []string) (map[Key]Reco
 		// to ListRecords, where each page has its own timeout.
 		err = fmt.Errorf("%w: not finished after %s", ErrIncomplete, c.cfg.ExportTimeout)
 	}
+	if errors.Is(err, errOversized) {
+		err = fmt.Errorf("%w: the collections exceed the limit of %d bytes", ErrIncomplete, t.limit)
+	}
 	if err != nil {
 		return nil, Commit{}, fmt.Errorf("export %s: %w", c.cfg.DID, err)
 	}
-	records := make(map[Key]Record, len(selection.Records))
+	records := make(map[Key]EncodedRecord, len(selection.Records))
 	for path, id := range selection.Records {
-		rec, err := record(t.blocks, id)
+		data, err := t.blocks.Get(id)
 		if err != nil {
 			return nil, Commit{}, fmt.Errorf("export %s: %w", c.cfg.DID, badData(err))
 		}
-		records[keyOf(path)] = *rec
+		records[keyOf(path)] = EncodedRecord{CID: id.String(), Data: data}
 	}
 	at := t.at
 	// Most repositories are exported only once, at startup. If a repository is exported again, keep

@@ -55,7 +55,7 @@ func TestExportAndIndexSkipPosts(t *testing.T) {
 			records, _, err := client.Export(t.Context(), []string{lexicons.Infra, lexicons.EphemeralInfra})
 			require.NoError(t, err)
 			require.Len(t, records, ours)
-			require.Equal(t, "77", records[atproto.Key{Collection: lexicons.Infra, RKey: "r77"}].Value["description"])
+			require.Equal(t, "77", records[atproto.Key{Collection: lexicons.Infra, RKey: "r77"}].Decode().Value["description"])
 			require.Less(t, counter.bytes.Load(), int64(60_000), "bytes of the export")
 
 			index := client.NewIndex([]string{lexicons.Infra})

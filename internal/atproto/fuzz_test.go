@@ -57,7 +57,7 @@ func FuzzRecordBlock(f *testing.F) {
 	f.Add([]byte{0xbf, 0x61, 0x61, 0xfb})
 	f.Add([]byte{0xa1, 0x61, 0x61, 0x9b, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		rec := decodeBlock("cid", b)
+		rec := EncodedRecord{CID: "cid", Data: b}.Decode()
 		if rec.Value == nil || CheckRecord(rec.Value) != nil {
 			return
 		}

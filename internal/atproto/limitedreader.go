@@ -2,7 +2,6 @@ package atproto
 
 import (
 	"errors"
-	"fmt"
 	"io"
 )
 
@@ -15,14 +14,14 @@ type limitedReader struct {
 	failed error
 }
 
-// Read implements io.Reader. It returns ErrBadData if the content exceeds the limit.
+// Read implements io.Reader. It returns errOversized if the content exceeds the limit.
 func (l *limitedReader) Read(p []byte) (int, error) {
 	if l.left <= 0 {
 		// Content of exactly the maximum size is allowed, so check whether another byte follows.
 		var one [1]byte
 		n, err := l.r.Read(one[:])
 		if n > 0 {
-			return 0, fmt.Errorf("%w: response exceeds the size limit", ErrBadData)
+			return 0, errOversized
 		}
 		return 0, l.note(err)
 	}

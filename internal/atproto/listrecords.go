@@ -5,12 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// maxPage is the maximum page size of listRecords.
-const maxPage = 100
+const (
+	// maxPage is the maximum page size of listRecords.
+	maxPage = 100
+	// maxPageFootprint limits the memory of the decoded records of a page, apart from its last record.
+	maxPageFootprint = 8 << 20
+)
 
 // ListRecords implements Repo. A limit that is 0 or greater than 100 is treated as 100.
 func (c *Client) ListRecords(ctx context.Context, collection, cursor string, limit int) ([]ListedRecord, string, error) {
@@ -20,13 +25,25 @@ func (c *Client) ListRecords(ctx context.Context, collection, cursor string, lim
 	if limit <= 0 || limit > maxPage {
 		limit = maxPage
 	}
+	for {
+		records, next, err := c.listPage(ctx, collection, cursor, limit)
+		if limit == 1 || !errors.Is(err, errOversized) {
+			return records, next, err
+		}
+		limit = max(1, limit/4)
+	}
+}
+
+// listPage reads one page. It returns errOversized if that page needs too much memory.
+func (c *Client) listPage(ctx context.Context, collection, cursor string, limit int) ([]ListedRecord, string, error) {
 	params := url.Values{"repo": {c.cfg.DID}, "collection": {collection}, "limit": {strconv.Itoa(limit)}}
 	if cursor != "" {
 		params.Set("cursor", cursor)
 	}
 	var out struct {
-		Cursor  string         `json:"cursor"`
-		Records []recordOutput `json:"records"`
+		Cursor string `json:"cursor"`
+		// The decoder skips the elements that do not fit into an array, whereas it would grow a slice.
+		Records [10 * maxPage]*recordOutput `json:"records"`
 	}
 	err := c.rpc.call(ctx, &call{method: "com.atproto.repo.listRecords", params: params, did: c.cfg.DID, out: &out})
 	if errors.Is(err, errNotLocated) {
@@ -39,20 +56,24 @@ func (c *Client) ListRecords(ctx context.Context, collection, cursor string, lim
 	if err != nil {
 		return nil, "", fmt.Errorf("list %s: %w", collection, err)
 	}
-	records := make([]ListedRecord, 0, len(out.Records))
-	for _, r := range out.Records {
-		rec, err := c.listed(ctx, collection, r)
+	page := slices.DeleteFunc(out.Records[:], func(r *recordOutput) bool { return r == nil })
+	records, footprint := make([]ListedRecord, 0, len(page)), 0
+	for _, r := range page {
+		if footprint > maxPageFootprint || len(page) == len(out.Records) {
+			return nil, "", fmt.Errorf("list %s: %w", collection, errOversized)
+		}
+		rec, err := c.listed(ctx, collection, *r)
 		if errors.Is(err, ErrRecordNotFound) {
 			continue // the record was deleted after the page was built
 		}
 		if err != nil {
 			return nil, "", fmt.Errorf("list %s: %w", collection, err)
 		}
-		records = append(records, rec)
+		records, footprint = append(records, rec), footprint+Footprint(rec.Value)
 	}
 	// The reference PDS returns a cursor even with the last page, so a cursor does not prove that
 	// more records follow. Treat an empty page as the end of the list.
-	if len(out.Records) == 0 {
+	if len(page) == 0 {
 		out.Cursor = ""
 	}
 	if out.Cursor != "" && out.Cursor == cursor {

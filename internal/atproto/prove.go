@@ -17,7 +17,7 @@ import (
 const (
 	// maxProofBytes limits the size of a proof, which contains a commit, a path of tree nodes and
 	// one record.
-	maxProofBytes = 16 << 20
+	maxProofBytes = 8 << 20
 	// carAttempts is the maximum number of attempts to fetch a complete proof or export. The
 	// reference PDS does not read from a consistent snapshot, so a response can lack blocks during
 	// a concurrent write.
@@ -109,11 +109,11 @@ func prove(ctx context.Context, b *carproof.Blocks, key Key, readCommit commitRe
 	if id == nil {
 		return nil, at, nil
 	}
-	rec, err := record(b, *id)
+	data, err := b.Get(*id)
 	if err != nil {
 		return nil, Commit{}, badData(err)
 	}
-	return rec, at, nil
+	return EncodedRecord{CID: id.String(), Data: data}.Decode(), at, nil
 }
 
 // fetchCAR fetches a CAR file and passes its blocks to the given function. It retries if blocks are

@@ -111,12 +111,12 @@ func TestExportReturnsOnlyItsCollections(t *testing.T) {
 		t.Fatalf("Export returned %d records at %v, %v; want 50 at the latest commit", len(all), at, err)
 	}
 	for k, rec := range all {
-		if k.Collection != "a.b.one" || rec.Value["$type"] != "a.b.one" || rec.CID != p.built.CIDs[k.Path()].String() {
+		if k.Collection != "a.b.one" || rec.Decode().Value["$type"] != "a.b.one" || rec.CID != p.built.CIDs[k.Path()].String() {
 			t.Errorf("exported %v = %+v, want an unchanged record of a.b.one", k, rec)
 		}
 	}
 	c := p.fakePDS.client(t, func(cfg *Config) { cfg.Keys, cfg.MaxExportBytes = oneKey{p.built.Public}, 1000 })
-	if _, _, err := c.Export(t.Context(), []string{"a.b.one"}); !errors.Is(err, ErrBadData) {
-		t.Errorf("over the size limit: got %v, want ErrBadData", err)
+	if _, _, err := c.Export(t.Context(), []string{"a.b.one"}); !errors.Is(err, ErrIncomplete) {
+		t.Errorf("over the size limit: got %v, want ErrIncomplete", err)
 	}
 }

@@ -102,7 +102,7 @@ func TestInvalidRecordsExist(t *testing.T) {
 	list, _, err := c.ListRecords(t.Context(), testKey.Collection, "", 10)
 	check("list", list[0].Record, err)
 	all, _, err := c.Export(t.Context(), []string{testKey.Collection})
-	check("export", all[testKey], err)
+	check("export", *all[testKey].Decode(), err)
 }
 
 func TestCouldNotLocateIsExplained(t *testing.T) {

@@ -13,8 +13,10 @@ type Record struct {
 	//
 	// Value is nil if the record exists and matches its CID, but violates the data model. For
 	// example, the record may not be a map, or it may contain a float or an integer of more than 64
-	// bits.
+	// bits. It is also nil if the record is too deep or too wide to be decoded.
 	Value map[string]any
+	// Unreadable says why Value is nil. It contains no text of the record.
+	Unreadable error
 }
 
 // Commit identifies one state of a repository.
@@ -79,14 +81,15 @@ type Repo interface {
 	// LatestCommit returns the head of the repository (com.atproto.sync.getLatestCommit).
 	LatestCommit(ctx context.Context) (Commit, error)
 	// ListRecords returns one page of records in descending rkey order. It also returns the cursor
-	// of the next page, which is empty if there are no more pages. The pages are not a snapshot.
+	// of the next page, which is empty if there are no more pages. A page of large records has fewer
+	// records than the limit allows. The pages are not a snapshot.
 	// However, a record appears exactly once if it does not change during the listing.
 	ListRecords(ctx context.Context, collection, cursor string, limit int) ([]ListedRecord, string, error)
 	// Export returns every record of one or more collections at one commit. The result is complete
 	// and verified. Export downloads other collections only if they are small. It returns
-	// ErrIncomplete if the PDS did not provide all blocks in time. In that case, the caller uses
-	// ListRecords instead.
-	Export(ctx context.Context, collections []string) (map[Key]Record, Commit, error)
+	// ErrIncomplete if the PDS did not provide all blocks in time, or if they need too much memory.
+	// In that case, the caller uses ListRecords instead.
+	Export(ctx context.Context, collections []string) (map[Key]EncodedRecord, Commit, error)
 
 	// PutRecord creates or replaces a record. It returns ErrInvalidSwap if the swap condition is
 	// not met. Every error except ErrUnknownOutcome means that nothing was written.

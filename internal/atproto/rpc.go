@@ -88,6 +88,9 @@ type call struct {
 // call sends c. It retries queries after transient failures.
 func (r *rpc) call(ctx context.Context, c *call) error {
 	body, err := encode(c.body)
+	if err == nil && c.write {
+		err = checkJSON(body) // Otherwise this client could not read the record again.
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w: %w", c.method, ErrInvalidRecord, err)
 	}

@@ -117,7 +117,7 @@ func (t *tree) prune(selection *carproof.Selection) {
 // missing returns the known part of the tree, and the blocks to download next.
 func (t *tree) missing() (*carproof.Selection, []cid.Cid, error) {
 	if t.size > t.limit {
-		return nil, nil, fmt.Errorf("%w: the collections exceed the limit of %d bytes", ErrBadData, t.limit)
+		return nil, nil, errOversized
 	}
 	selection, err := t.blocks.Select(t.root, t.collections)
 	if err != nil {
@@ -216,7 +216,7 @@ func (t *tree) readBlocks(ctx context.Context, ids []cid.Cid) error {
 	requests.SetLimit(parallelBlockRequests)
 	for batch := range slices.Chunk(ids, blocksPerRequest) {
 		requests.Go(func() error {
-			b, err := t.client.getBlocks(ctx, batch, min(t.limit, maxResponseBytes))
+			b, err := t.client.getBlocks(ctx, batch, t.limit/parallelBlockRequests)
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -226,7 +226,7 @@ func (t *tree) readBlocks(ctx context.Context, ids []cid.Cid) error {
 				return err
 			default:
 				if t.size += t.blocks.Add(b); t.size > t.limit {
-					return fmt.Errorf("%w: the collections exceed the limit of %d bytes", ErrBadData, t.limit)
+					return errOversized
 				}
 			}
 			return nil

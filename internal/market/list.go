@@ -2,12 +2,9 @@ package market
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // These constants limit one call of ListLimited, because another account's PDS can return pages
@@ -15,7 +12,7 @@ import (
 const (
 	listPageSize = 100
 	maxListPages = 500
-	maxListBytes = 32 << 20
+	maxListBytes = 64 << 20 // of memory
 	listTimeout  = 2 * time.Minute
 )
 
@@ -34,14 +31,10 @@ func ListLimited(ctx context.Context, c *atproto.Client, collection string) (rec
 		}
 		before := len(records)
 		for _, r := range page {
-			encoded, err := json.Marshal(r.Value)
-			if err != nil {
-				return nil, false, fmt.Errorf("record %q: %w", printable.Value(r.RKey), err)
-			}
-			if size += len(r.RKey) + len(r.CID) + len(encoded); size > maxListBytes {
+			if size += len(r.RKey) + len(r.CID) + atproto.Footprint(r.Value); size > maxListBytes {
 				return records, false, nil
 			}
-			records[r.RKey] = &atproto.Record{CID: r.CID, Value: r.Value}
+			records[r.RKey] = &r.Record
 		}
 		if cursor = next; cursor == "" || len(page) == 0 {
 			return records, true, nil

@@ -17,7 +17,7 @@ import (
 
 func TestEndlessListingEnds(t *testing.T) {
 	const did = "did:web:endless.test"
-	for size, want := range map[int]int{1: 500, 512 << 10: 63} {
+	for size, want := range map[int]int{1: 500, 512 << 10: 127} {
 		value := map[string]any{"text": strings.Repeat("x", size)}
 		cid, err := recordcid.Of(value)
 		if err != nil {

@@ -18,8 +18,8 @@ const (
 	// still be cached when its event arrives. An idle PDS can delay an event by one second, so
 	// proofTTL must be longer than one second.
 	proofTTL = 3 * time.Second
-	// maxProofs limits the size of the cache.
-	maxProofs = 1024
+	// maxProofs limits the entries of the cache, and maxProofFootprint the bytes of memory for each.
+	maxProofs, maxProofFootprint = 1024, 32 << 10
 )
 
 // proofCache briefly keeps the verified records of other accounts. A poll often finds a record
@@ -74,6 +74,9 @@ func (c *proofCache) begin(did string, key atproto.Key, now time.Time) (done fun
 	return func(record *atproto.Record, rev string) {
 		if record == nil || key.Collection == lexicons.MarketReceipt && record.Value["state"] == ReceiptClaimed {
 			return // do not cache an absent record or a claimed receipt, because a Poller waits for them to change
+		}
+		if atproto.Footprint(record.Value) > maxProofFootprint {
+			return
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()

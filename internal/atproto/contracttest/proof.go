@@ -91,7 +91,7 @@ var proofCases = []testCase{
 				if !ok {
 					break
 				}
-				if rec.Value["description"] != fmt.Sprint(i) {
+				if rec.Decode().Value["description"] != fmt.Sprint(i) {
 					t.Errorf("record %d is %+v", i, rec)
 				}
 				count++

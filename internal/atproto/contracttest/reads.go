@@ -119,7 +119,7 @@ func wantExported(t *testing.T, c *atproto.Client, want map[string]string) {
 		t.Errorf("%d records exported, want %d", len(records), len(want))
 	}
 	for rkey, id := range want {
-		rec := records[atproto.Key{Collection: collection, RKey: rkey}]
+		rec := records[atproto.Key{Collection: collection, RKey: rkey}].Decode()
 		if rec.CID != id || rec.Value["description"] != rkey {
 			t.Errorf("exported %s: %+v, want CID %s", rkey, rec, id)
 		}

@@ -2,6 +2,7 @@ package recordcid
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/bluesky-social/indigo/atproto/atdata"
 	"github.com/fxamacker/cbor/v2"
@@ -22,11 +23,32 @@ var drisl = func() cbor.EncMode {
 
 // Encode returns the DRISL bytes of a record in the atproto data model.
 func Encode(value map[string]any) ([]byte, error) {
-	b, err := drisl.Marshal(withTags(value))
+	plain := any(value)
+	if needsTags(value) {
+		plain = withTags(value)
+	}
+	b, err := drisl.Marshal(plain)
 	if err != nil {
 		return nil, fmt.Errorf("encode record: %w", err)
 	}
 	return b, nil
+}
+
+// needsTags reports whether withTags would change a value. Most records can do without that copy.
+func needsTags(value any) bool {
+	switch v := value.(type) {
+	case map[string]any:
+		for _, member := range v {
+			if needsTags(member) {
+				return true
+			}
+		}
+	case []any:
+		return slices.ContainsFunc(v, needsTags)
+	case atdata.Bytes, atdata.CIDLink, atdata.Blob:
+		return true
+	}
+	return false
 }
 
 // withTags returns a copy of a value in which the types of package atdata have their CBOR form.

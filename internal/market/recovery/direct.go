@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -13,7 +12,7 @@ import (
 // untrusted, because a user chooses it, and it could return pages forever. An ordinary account
 // cannot reach these limits: awards are kept for only 30 days, and the reference PDS limits the
 // number of writes per day.
-const maxPages, maxListBytes = 2000, 128 << 20
+const maxPages, maxListBytes = 2000, 256 << 20
 
 // AccountOf returns an Account that calls the PDS directly. Only the API server can do that.
 func AccountOf(repo atproto.Repo, holder string) Account {
@@ -55,19 +54,16 @@ func (d direct) List(ctx context.Context, collection string) (map[string]*atprot
 		if err != nil {
 			return nil, err
 		}
-		encoded, err := json.Marshal(page)
-		if err != nil {
-			return nil, err
-		}
-		if size += len(encoded); size > maxListBytes {
-			break
-		}
 		for i := range page {
 			records[page[i].RKey] = &page[i].Record
+			size += len(page[i].RKey) + atproto.Footprint(page[i].Value)
+		}
+		if size > maxListBytes {
+			break
 		}
 		if cursor = next; cursor == "" || len(page) == 0 {
 			return records, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: %s has more than %d pages or %d bytes", atproto.ErrBadData, collection, maxPages, maxListBytes)
+	return nil, fmt.Errorf("%w: %s has more than %d pages, or needs more than %d bytes of memory", atproto.ErrBadData, collection, maxPages, maxListBytes)
 }

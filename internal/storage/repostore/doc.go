@@ -32,8 +32,8 @@
 //   - backlog: pending work for a repository
 //   - mounts.go, mount.go, mountloop.go, unmounted.go: mounted repositories, and those that cannot be mounted yet
 //   - ingest.go, settle.go, newobject.go, rebuild.go: updating a view from its record
-//   - read.go, barrier.go, onename.go, lostviews.go, resync.go: the read path, and ingest progress
-//   - collection.go, names.go, quota.go, members.go: which records appear as objects, and under which names
+//   - read.go, barrier.go, onename.go, lostviews.go, resync.go, inventory.go: the read path, and ingest progress
+//   - collection.go, names.go, quota.go, allowance.go, members.go: which records appear as objects, and under which names
 //   - publisher.go, finalstatus.go: writing the observed status to the record
 //   - executor.go, hold.go: second installations, and changes to records that must not end guests
 //   - errors.go, etcdoutage.go, pdsoutage.go: sentinel errors, their mapping to API errors, and outages

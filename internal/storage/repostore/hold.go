@@ -94,19 +94,17 @@ func (m *mount) holdAll(ctx context.Context, head string) error {
 		return nil
 	}
 	stores := m.hub.allStores()
-	shown := map[atproto.Key]string{}
-	for _, s := range stores {
-		if err := s.db.ShownViews(ctx, m.Workspace, m.Repo.DID(), shown, map[atproto.Key]bool{}); err != nil {
-			return err
-		}
+	shown, err := m.shown(ctx, stores)
+	if err != nil {
+		return err
 	}
-	records, _, err := m.records(ctx, stores, len(shown))
+	records, _, err := m.records(ctx, stores, shown)
 	if err != nil {
 		return err
 	}
 	for key := range sets.KeySet(shown).Union(sets.KeySet(records)) {
-		cid, served := shown[key]
-		if cid == records[key].CID || !served && !m.servesAll(key.Collection) {
+		view, served := shown[key]
+		if view.CID == records[key].CID || !served && !m.servesAll(key.Collection) {
 			continue
 		}
 		if err := m.hub.storeFor(key.Collection).ingest(ctx, m, key, ingestOptions{wait: true, caughtUp: true}); err != nil && !errors.Is(err, ErrRolledBack) {

@@ -147,6 +147,9 @@ func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI,
 
 // syncView makes the view match the record. No intent may be open.
 func (s *Store) syncView(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
+	if rec == nil {
+		m.allowance.release(uri.Key)
+	}
 	g := sn.GuardFor(uri)
 	switch reason, err := s.holdReason(ctx, m, sn, rec, rev, o); {
 	case err != nil:
@@ -174,6 +177,10 @@ func (s *Store) syncView(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 		return nil
 	case sn.Stamp.CID == rec.CID:
 		return s.sameAgain(ctx, ref, uri, sn, rev, o)
+	}
+	rec, err := m.accept(ctx, uri.Key, rec, sn.View)
+	if err != nil {
+		return err
 	}
 	return s.editedElsewhere(ctx, ref, sn, rec, rev, g, o)
 }

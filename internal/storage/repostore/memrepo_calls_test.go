@@ -42,7 +42,7 @@ func (r *memRepo) recordLocked(key atproto.Key) *atproto.Record {
 	if err != nil {
 		panic(err)
 	}
-	return &atproto.Record{CID: cid, Value: decodeRecord(b)}
+	return atproto.EncodedRecord{CID: cid, Data: b}.Decode()
 }
 
 // ProveRecord implements atproto.Repo.
@@ -100,7 +100,7 @@ func (r *memRepo) ListRecords(ctx context.Context, collection, cursor string, li
 }
 
 // Export implements atproto.Repo.
-func (r *memRepo) Export(ctx context.Context, collections []string) (map[atproto.Key]atproto.Record, atproto.Commit, error) {
+func (r *memRepo) Export(ctx context.Context, collections []string) (map[atproto.Key]atproto.EncodedRecord, atproto.Commit, error) {
 	if _, err := r.enter(ctx, "export", atproto.Key{}); err != nil {
 		return nil, atproto.Commit{}, err
 	}
@@ -109,10 +109,10 @@ func (r *memRepo) Export(ctx context.Context, collections []string) (map[atproto
 	if r.dirty {
 		return nil, atproto.Commit{}, fmt.Errorf("export: %w", atproto.ErrIncomplete)
 	}
-	out := map[atproto.Key]atproto.Record{}
+	out := map[atproto.Key]atproto.EncodedRecord{}
 	for _, k := range slices.Collect(maps.Keys(r.records)) {
 		if slices.Contains(collections, k.Collection) {
-			out[k] = *r.recordLocked(k)
+			out[k] = atproto.EncodedRecord{CID: r.recordLocked(k).CID, Data: r.records[k]}
 		}
 	}
 	return out, r.latestLocked(), nil

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
@@ -32,9 +33,11 @@ type mount struct {
 	syncing, admitting *semaphore.Weighted
 	big                atomic.Bool  // true if a resync needs an export
 	stalled            atomic.Bool  // true if the last barrier has failed, or a read has given up on it
+	settlingFailed     atomic.Bool  // true if the last attempt to settle an expired intent has met an outage
 	identityChanges    atomic.Int64 // counts created and deleted identities; see members.go
 
-	claim claimCache
+	allowance allowance
+	claim     claimCache
 	// These three fields belong to the handling of a rollback; see hold.go.
 	//   - rolledBackFrom is set while a rollback is being handled.
 	//   - holdsPersisted is set once holdAll has finished.
@@ -70,6 +73,7 @@ func newMount(h *Hub, r MountedRepo) *mount {
 	if b, ok := r.Repo.(budgetReporter); ok {
 		m.reserve = reserve.NewGuard(r.Repo, b.Budget(), h.clock)
 	}
+	m.allowance.writes = rate.NewLimiter(followedRate, 2*followedBytes)
 	m.progress = backlog.NewProgress(m.wake)
 	return m
 }

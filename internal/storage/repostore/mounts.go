@@ -228,7 +228,8 @@ func (h *Hub) Healthz() error {
 }
 
 // Ready returns an error until every repository has been read once or is known to be unreachable. A
-// failed PDS in one workspace therefore does not make the server unready.
+// failed PDS in one workspace therefore does not make the server unready. Neither does a followed
+// account, whose owner could delay the start at will.
 //
 // A repository that is mounted after startup does not affect readiness. If it did, all replicas
 // would become unready together, because they all mount the repository at the same time. Instead,
@@ -238,7 +239,7 @@ func (h *Hub) Ready() error {
 		return err
 	}
 	for _, m := range h.allMounts() {
-		if m.Access == AccessNone {
+		if m.Access == AccessNone || m.followed() {
 			continue
 		}
 		if st := m.state(); st.IngestedRev == "" && st.Err == nil {

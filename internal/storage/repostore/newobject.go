@@ -50,6 +50,9 @@ func (s *Store) createFromRecord(ctx context.Context, m *mount, ref objectdb.Ref
 		}
 		defer done()
 	}
+	if rec, err = m.accept(ctx, uri.Key, rec, sn.View); err != nil {
+		return err
+	}
 	obj, st, err := s.objectFromRecord(m, ref, uri, sn.Identity, by, rec, rev, sn.Deleted)
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ func silentRepo(did string) *memRepo {
 // time.
 func TestLaterMountDoesNotAffectReadiness(t *testing.T) {
 	w := newWorld(t)
-	silent := MountedRepo{Workspace: "two", Name: "silent", Repo: silentRepo("did:plc:silentsilentsilentsilen"), Access: AccessRead}
+	silent := MountedRepo{Workspace: "two", Name: "silent", Repo: silentRepo("did:plc:silentsilentsilentsilen"), Access: AccessRead, Default: true}
 
 	late := w.live("A")
 	eventually(t, "the replica to be ready", func() bool { return late.hub.Ready() == nil })
@@ -37,4 +37,7 @@ func TestLaterMountDoesNotAffectReadiness(t *testing.T) {
 	if err := early.hub.Ready(); err == nil {
 		t.Error("Ready succeeded at startup before the repository was read")
 	}
+	silent.Default = false
+	early.hub.SetRepo(silent)
+	eventually(t, "readiness without the followed account", func() bool { return early.hub.Ready() == nil })
 }

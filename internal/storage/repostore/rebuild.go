@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -23,7 +24,7 @@ const rebuildMin = 25
 // without views. It skips a record that has a view, an intent or a detached marker. It also skips a
 // record that may have been deleted since the export. It returns the skipped records, which the
 // caller must ingest individually.
-func (m *mount) rebuild(ctx context.Context, todo []atproto.Key, held map[atproto.Key]atproto.Record, rev string) ([]atproto.Key, error) {
+func (m *mount) rebuild(ctx context.Context, todo []atproto.Key, held heldRecords, rev string) ([]atproto.Key, error) {
 	if len(todo) < rebuildMin || !m.Default && !m.collects() {
 		return todo, nil
 	}
@@ -53,7 +54,7 @@ type rebuilder struct {
 	m            *mount
 	by           *Collection // the collection that adopts new objects, or nil
 	prefix       string      // begins the names of new objects
-	held         map[atproto.Key]atproto.Record
+	held         heldRecords
 	export       objectdb.Export
 	lastDeletion string
 	ids          map[string]*objectdb.Identity
@@ -82,11 +83,16 @@ func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 	keys = r.withUniqueNames(r.admitted(keys))
 	// Workers are reused, because a new goroutine for each record would have to grow its stack again.
 	group, ctx := errgroup.WithContext(ctx)
-	workers := min(rebuildParallel, len(keys))
+	workers, decoded := min(rebuildParallel, len(keys)), semaphore.NewWeighted(rebuildBytes)
 	for first := range workers {
 		group.Go(func() error {
 			for i := first; i < len(keys); i += workers {
-				if err := r.one(ctx, keys[i]); err != nil {
+				size := min(int64(len(r.held[keys[i]].Data)), rebuildBytes)
+				if err := decoded.Acquire(ctx, size); err != nil {
+					return err
+				}
+				err := r.one(ctx, keys[i])
+				if decoded.Release(size); err != nil {
 					return err
 				}
 			}
@@ -165,6 +171,9 @@ func (s *Store) presetInSync(obj runtime.Object, st *objectdb.Stamp) error {
 // concurrent transactions in one batch, with one flush to the disk.
 const rebuildParallel = 128
 
+// rebuildBytes limits the total size of the records that a rebuild has decoded at one time.
+const rebuildBytes = 512 << 10
+
 // The "one" method builds the view of a single record. It uses a separate transaction, so that the
 // view has its own etcd revision. If several views shared a revision, a cache could receive the
 // first view and conclude that the revision was complete. A watch that started at that revision
@@ -173,13 +182,17 @@ const rebuildParallel = 128
 // The transaction's conditions fail if a concurrent write is in progress. The record is then
 // ingested individually later.
 func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
-	rec, id := r.held[key], r.ids[key.RKey]
+	rec, err := r.m.accept(ctx, key, r.held[key].Decode(), objectdb.View{})
+	if err != nil {
+		return err
+	}
+	id := r.ids[key.RKey]
 	ref, uri := objectdb.RefOf(r.db.ResourcePrefix, r.m.Workspace, r.nameOf(key)), objectdb.URIOf(r.m.Repo.DID(), key)
 	var by *child
 	if r.by.adopts(id) {
 		by = &child{of: r.by, in: r.m}
 	}
-	obj, st, err := r.objectFromRecord(r.m, ref, uri, id, by, &rec, r.export.Rev, r.lastDeletion)
+	obj, st, err := r.objectFromRecord(r.m, ref, uri, id, by, rec, r.export.Rev, r.lastDeletion)
 	if err != nil {
 		return err
 	}

@@ -12,16 +12,20 @@ import (
 //   - An index record must not get an object, so reclassify removes it from the "held" map.
 //   - An earlier version of this program may have considered a valid record invalid. The record's
 //     view is then updated, even though the record has not changed.
-func (m *mount) reclassify(ctx context.Context, shown map[atproto.Key]string, invalid map[atproto.Key]bool, held map[atproto.Key]atproto.Record) error {
-	for key, rec := range held {
+//     The same applies to a record that exceeded the allowance of a followed account.
+func (m *mount) reclassify(ctx context.Context, shown shownViews, held heldRecords) error {
+	for key, encoded := range held {
 		s := m.hub.storeFor(key.Collection)
-		cid, hasView := shown[key]
-		switch index := s.translate.IsIndex(key.RKey, &rec); {
-		case index && !hasView:
+		view, hasView := shown[key]
+		if !view.Invalid && !s.translate.IsIndexKey(key.RKey) {
+			continue
+		}
+		switch rec := encoded.Decode(); {
+		case s.translate.IsIndex(key.RKey, rec) && !hasView:
 			delete(held, key)
-		case cid == rec.CID && (index || invalid[key] && s.translate.Valid(key.RKey, &rec)):
+		case view.CID == rec.CID && (s.translate.IsIndex(key.RKey, rec) || view.Invalid && s.translate.Valid(key.RKey, rec) && m.fit(key, rec) == rec):
 			// If a concurrent write intervened, the next resync tries again.
-			if err := s.decodeAgain(ctx, m, key, &rec); err != nil && !errors.Is(err, objectdb.ErrMoved) {
+			if err := s.decodeAgain(ctx, m, key, rec); err != nil && !errors.Is(err, objectdb.ErrMoved) {
 				return err
 			}
 		}

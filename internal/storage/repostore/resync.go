@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -96,19 +95,18 @@ func (m *mount) resyncLocked(ctx context.Context, g backlog.Gap, head string, wa
 	if err != nil {
 		return err
 	}
-	shown, invalid := map[atproto.Key]string{}, map[atproto.Key]bool{}
-	for _, s := range stores {
-		if err := s.db.ShownViews(ctx, m.Workspace, m.Repo.DID(), shown, invalid); err != nil {
-			return err
-		}
-	}
-	m.big.Store(len(shown) > smallRepo)
-	m.hub.step("compare.before-listing")
-	held, exported, err := m.records(ctx, stores, len(shown))
+	shown, err := m.shown(ctx, stores)
 	if err != nil {
 		return err
 	}
-	if err := m.reclassify(ctx, shown, invalid, held); err != nil {
+	m.allowance.recount(shown)
+	m.big.Store(len(shown) > smallRepo)
+	m.hub.step("compare.before-listing")
+	held, exported, err := m.records(ctx, stores, shown)
+	if err != nil {
+		return err
+	}
+	if err := m.reclassify(ctx, shown, held); err != nil {
 		return err
 	}
 	todo, err := m.different(ctx, stores, shown, held, state)
@@ -152,7 +150,7 @@ func (m *mount) resyncLocked(ctx context.Context, g backlog.Gap, head string, wa
 // The method therefore filters the records that have no view. It keeps such a record only if the
 // record is bound to an object, or if there is capacity for a new object. If the workspace has no
 // quota, every record of its default repository gets an object, so those records are not filtered.
-func (m *mount) different(ctx context.Context, stores []*Store, shown map[atproto.Key]string, held map[atproto.Key]atproto.Record, state resyncState) ([]atproto.Key, error) {
+func (m *mount) different(ctx context.Context, stores []*Store, shown shownViews, held heldRecords, state resyncState) ([]atproto.Key, error) {
 	capacity, err := m.hub.free(ctx, m.Workspace)
 	if err != nil {
 		return nil, err
@@ -166,12 +164,12 @@ func (m *mount) different(ctx context.Context, stores []*Store, shown map[atprot
 	waiting := m.deferredKeys()
 	unbound := map[string][]atproto.Key{}
 	for key, rec := range held {
-		cid, ok := shown[key]
+		view, ok := shown[key]
 		if !ok && claimed[key] && !detached[key] {
 			free-- // The record had an object before, so it always gets it back.
 		}
 		switch {
-		case ok && cid == rec.CID, !ok && detached[key]:
+		case ok && view.CID == rec.CID, !ok && detached[key]:
 		case ok, all, claimed[key]:
 			todo = append(todo, key)
 		case waiting[key]: // The record waits for its name, not for capacity.
@@ -193,13 +191,13 @@ func (m *mount) different(ctx context.Context, stores []*Store, shown map[atprot
 			todo = append(todo, key) // The record was deleted, so its detached marker must be removed.
 		}
 	}
-	for key, cid := range shown {
-		if _, ok := held[key]; !ok && cid != "" {
+	for key, view := range shown {
+		if _, ok := held[key]; !ok && view.CID != "" {
 			todo = append(todo, key)
 		}
 	}
 	for key := range waiting {
-		if _, ok := held[key]; !ok && shown[key] == "" {
+		if _, ok := held[key]; !ok && shown[key].CID == "" {
 			todo = append(todo, key) // The deferred record was deleted.
 		}
 	}
@@ -256,96 +254,4 @@ func (m *mount) ingestAll(ctx context.Context, keys []atproto.Key, wait bool) (b
 	}
 	err = g.Wait()
 	return busy, err
-}
-
-// smallRepo is the size up to which a repository counts as small, measured in views. For a small
-// repository, listing the records is cheaper than an export.
-const smallRepo = 300
-
-// errMany stops the listing of records when there are many more records than views. In that case an
-// export is cheaper, because views can be built from the export without a request for each record.
-var errMany = errors.New("many records have no view")
-
-// The "records" method reads the repository's records. It reads only the kinds that this server
-// stores, and ignores other data such as the account's posts. It normally uses a verified export,
-// and also returns the export's commit. It lists the records instead if there are few of them, or
-// if the export fails with ErrIncomplete. The argument "expected" is the number of the repository's
-// views.
-func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map[atproto.Key]atproto.Record, atproto.Commit, error) {
-	if expected <= smallRepo {
-		limit := math.MaxInt // Only few records of a non-default repository get a view.
-		switch {
-		case m.progress.KnownRev() == "":
-			limit = expected + rebuildMin - 1
-		case m.Default:
-			limit = expected + smallRepo
-		}
-		held, err := m.listed(ctx, stores, limit)
-		if !errors.Is(err, errMany) {
-			return held, atproto.Commit{}, err
-		}
-	}
-	collections := make([]string, 0, len(stores))
-	for _, s := range stores {
-		collections = append(collections, s.mapper.Collection())
-	}
-	held, commit, err := m.Repo.Export(ctx, collections)
-	switch {
-	case err == nil:
-		return held, commit, nil
-	case errors.Is(err, atproto.ErrIncomplete):
-		held, err = m.listed(ctx, stores, math.MaxInt)
-		return held, atproto.Commit{}, err
-	default:
-		m.noteResponse("", err)
-		return nil, atproto.Commit{}, err
-	}
-}
-
-// The "listed" method lists records at the PDS and returns them. It lists only the kinds of the
-// given stores. It returns errMany if the number of records exceeds the limit.
-func (m *mount) listed(ctx context.Context, stores []*Store, limit int) (map[atproto.Key]atproto.Record, error) {
-	held := map[atproto.Key]atproto.Record{}
-	var mu sync.Mutex
-	g, ctx := errgroup.WithContext(ctx)
-	for _, s := range stores {
-		g.Go(func() error {
-			return m.listing(ctx, s.mapper.Collection(), func(key atproto.Key, rec atproto.Record) error {
-				mu.Lock()
-				defer mu.Unlock()
-				held[key] = rec
-				if len(held) > limit {
-					return errMany
-				}
-				return nil
-			})
-		})
-	}
-	err := g.Wait()
-	if err != nil && !errors.Is(err, errMany) {
-		m.noteResponse("", err)
-	}
-	return held, err
-}
-
-// The "listing" method calls the given function for each record of an atproto collection, and stops
-// at the first error. A PDS may return a cursor even with the last page. The list therefore ends at
-// a page that is empty or has no cursor.
-func (m *mount) listing(ctx context.Context, collection string, add func(atproto.Key, atproto.Record) error) error {
-	const limit = 100
-	for cursor := ""; ; {
-		page, next, err := m.Repo.ListRecords(ctx, collection, cursor, limit)
-		if err != nil {
-			return err
-		}
-		for _, r := range page {
-			if err := add(atproto.Key{Collection: collection, RKey: r.RKey}, r.Record); err != nil {
-				return err
-			}
-		}
-		if next == "" || len(page) == 0 {
-			return nil
-		}
-		cursor = next
-	}
 }

@@ -187,8 +187,12 @@ func (h *Hub) settleAll(ctx context.Context, intents []expiredIntent) {
 	for _, o := range intents {
 		group.Go(func() error {
 			m, uri, err := o.store.mountFor(o.ref.Workspace, o.uri)
+			if err == nil && m.settlingFailed.Load() {
+				err = m.knownOutage() // The mount retests the PDS with a backoff.
+			}
 			if err == nil {
 				err = o.store.ingest(ctx, m, uri.Key, ingestOptions{object: &o.ref})
+				m.settlingFailed.Store(outageIn(err) != nil)
 			}
 			if err != nil && ctx.Err() == nil {
 				klog.FromContext(ctx).V(2).Info("Failed to settle an expired intent, retrying", "object", klog.KRef(o.ref.Workspace, o.ref.Name), "uri", o.uri, "err", err)

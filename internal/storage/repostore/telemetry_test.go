@@ -120,12 +120,19 @@ func TestIntentMetrics(t *testing.T) {
 	}
 	r.clock.jump(time.Minute)
 	r.repo.setDown(atproto.ErrUnavailable)
-	for range 2 {
+	r.repo.resetCounts()
+	for range 5 {
 		if got := counts(); got != "0 1" {
 			t.Errorf("live and expired intents during the outage = %s, want 0 1", got)
 		}
 	}
+	if calls := r.repo.count("prove"); calls != 1 {
+		t.Errorf("five sweeps made %d calls during the outage, want 1", calls)
+	}
 	r.repo.setDown(nil)
+	if err := r.m().retestOutage(r.ctx()); err != nil { // The mount's goroutine does this with a backoff.
+		t.Fatal(err)
+	}
 	counts() // This sweep settles the intent.
 	if got := counts(); got != "0 0" {
 		t.Errorf("live and expired intents after settlement = %s, want 0 0", got)

@@ -44,13 +44,13 @@ func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.R
 }
 
 // decodeRecord sets obj's declaration from the record. If rec.Value is nil, the record exists but
-// its bytes are not valid in the atproto data model.
+// cannot be read.
 func (t *Translator) decodeRecord(rkey string, rec *atproto.Record, obj runtime.Object) (map[string]any, error) {
 	if t.IsIndex(rkey, rec) {
 		return nil, &InvalidRecordError{Field: "index", Reason: "the record is the account's index, not a deployment"}
 	}
 	if rec.Value == nil {
-		return nil, &InvalidRecordError{Reason: "its content is not atproto data (it contains a float or is nested too deeply)"}
+		return nil, &InvalidRecordError{Reason: rec.Unreadable.Error()}
 	}
 	b, err := json.Marshal(rec.Value)
 	if err != nil {

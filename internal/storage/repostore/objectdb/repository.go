@@ -91,7 +91,7 @@ func (t *Table) DetachedOf(ctx context.Context, ws, did string, into map[atproto
 // The caller must read etcd's revision before it reads the records, and pass that revision as the
 // last argument. Newer identities are kept, because their records may have been created after the
 // map was built.
-func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[atproto.Key]atproto.Record, before int64) error {
+func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[atproto.Key]atproto.EncodedRecord, before int64) error {
 	prefix := t.Keys.UIDs(t.Resource.Resource, ws, did)
 	return t.Each(ctx, prefix, func(key string, value []byte, modRevision int64) error {
 		if _, ok := held[atproto.Key{Collection: t.collection, RKey: strings.TrimPrefix(key, prefix)}]; ok || modRevision > before {
@@ -109,10 +109,18 @@ func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[a
 	})
 }
 
-// ShownViews reads a repository's views and fills two maps. The first map receives the CID in each
-// view's stamp. That CID is empty if the record was deleted. The second map receives the records
-// that could not be decoded.
-func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto.Key]string, invalid map[atproto.Key]bool) error {
+// Shown summarizes the view of a record.
+type Shown struct {
+	// CID is empty if the record was deleted.
+	CID string
+	// Invalid is true if the record could not be decoded.
+	Invalid bool
+	// Size is the number of stored bytes.
+	Size int
+}
+
+// ShownViews adds the views of a repository's records to a map.
+func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto.Key]Shown) error {
 	prefix := t.Keys.Views() + RefOf(t.ResourcePrefix, ws, "").Key
 	return t.Each(ctx, prefix, func(_ string, value []byte, _ int64) error {
 		st, _, err := OpenStamp(value)
@@ -120,10 +128,7 @@ func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto
 			return nil //nolint:nilerr // skip a corrupt view; a read of that object reports the error
 		}
 		if uri, ok := ParseURI(st.URI); ok && uri.DID == did {
-			into[uri.Key] = st.CID
-			if st.Invalid != "" {
-				invalid[uri.Key] = true
-			}
+			into[uri.Key] = Shown{CID: st.CID, Invalid: st.Invalid != "", Size: len(value)}
 		}
 		return nil
 	})

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -109,6 +110,9 @@ func (m mapper) Encode(obj runtime.Object, rest map[string]any) (map[string]any,
 func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]any, error) {
 	if index, _ := record["index"].(map[string]any); m.collection == schemas.Infra && index["updatedAt"] != nil {
 		return nil, &recordmap.InvalidRecordError{Field: "index", Reason: "a record with an index is not a deployment"}
+	}
+	if list, _ := record["contracts"].([]any); len(list) > validation.MaxContracts {
+		return nil, invalid(field.ErrorList{field.TooMany(field.NewPath("contracts"), len(list), validation.MaxContracts)})
 	}
 	clean := withoutNulls(record)
 	dialect := dialectOf(clean)

@@ -51,15 +51,7 @@ func shapeFaults(collection string, record map[string]any) field.ErrorList {
 	if !ok {
 		return s.faults
 	}
-	list, ok := v.([]any)
-	switch {
-	case !ok:
-		s.add(invalidValue(path, v, "must be a list, not "+kindOf(v)))
-	case len(list) <= validation.MaxContracts: // API validation rejects a longer list without checking its items.
-		for i, e := range list {
-			s.object(contractDef, e, path.Index(i))
-		}
-	}
+	s.objects(contractDef, v, path)
 	return s.faults
 }
 
@@ -102,7 +94,7 @@ func (s *shape) objects(def string, v any, path *field.Path) {
 	if !ok {
 		s.add(invalidValue(path, v, "must be a list, not "+kindOf(v)))
 	}
-	for i, item := range list {
+	for i, item := range list[:min(len(list), validation.MaxContracts)] { // API validation rejects a longer list.
 		s.object(def, item, path.Index(i))
 	}
 }
