@@ -109,9 +109,9 @@ func (in *Installation) Serve(ctx context.Context, c Components) (err error) {
 	if err := in.startControllers(ctx, running, server, &c); err != nil {
 		return err
 	}
-	running.start(ctx, "status of HTTPS", func(ctx context.Context) error {
+	running.start(ctx, "status of HTTPS and the store", func(ctx context.Context) error {
 		reportNoHTTPS(ctx, server, c.Gateway)
-		<-ctx.Done()
+		reportStore(ctx, server, in.etcd.Usage)
 		return nil
 	})
 	if c.Gateway != nil {

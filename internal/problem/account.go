@@ -19,6 +19,9 @@ const (
 	ConditionPingFailed   = "PingFailed"
 )
 
+// ConditionStoreAlmostFull is set on the AtprotoRepo of an installation whose embedded store nears its quota. It is also its own reason.
+const ConditionStoreAlmostFull = "StoreAlmostFull"
+
 func ofAccount(repo *v1alpha1.AtprotoRepo, now time.Time) []Problem {
 	s, conditions := Subject{Object: accountPrefix + repo.Name, Kind: view.AtprotoRepos.Name, Name: repo.Name}, repo.Status.Conditions
 	guests := s.firstMatch(orphanRules, conditions, now)
@@ -30,7 +33,7 @@ func ofAccount(repo *v1alpha1.AtprotoRepo, now time.Time) []Problem {
 		nameRules = ownNameRules
 	}
 	return found(s.firstMatch(loginRules, conditions, now), guests, s.firstMatch(nameRules, conditions, now),
-		s.firstMatch(notifyRules, conditions, now), s.firstMatch(pingRules, conditions, now))
+		s.firstMatch(notifyRules, conditions, now), s.firstMatch(pingRules, conditions, now), s.firstMatch(storeRules, conditions, now))
 }
 
 // GuestsAreElsewhere reports whether only another installation of an account has guests, as after the loss of a machine.

@@ -119,6 +119,7 @@ var verdicts = []struct {
 	{onAccount, "Orphans=False", "", "OtherInstallation"},
 	{onAccount, "NotifyFailed=True", "NotifyFailed", ""},
 	{onAccount, "PingFailed=True", "PingFailed", ""},
+	{onAccount, "StoreAlmostFull=True", "StoreAlmostFull", ""},
 	{onOffer, "Ready=True", "", "Published"},
 	{onOffer, "Ready=False", "NoAccount AlreadyOffered Unheard JetstreamUnavailable NoProvider RateLimited PrivatePDS PDSUnreachable RequestersUnreachable " +
 		"RelayUnavailable RelayPortTaken DataDiskFull", "Ending"},

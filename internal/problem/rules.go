@@ -127,6 +127,8 @@ var (
 	}
 	notifyRules = []rule{{condition: ConditionNotifyFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}
 	pingRules   = []rule{{condition: ConditionPingFailed, status: isTrue, severity: Warning, remedy: deliveryRemedy}}
+	storeRules  = []rule{{condition: ConditionStoreAlmostFull, status: isTrue, severity: Critical,
+		remedy: "Delete objects that you do not need, or move the store to PostgreSQL. If writes already fail, first restart the server"}}
 )
 
 const deliveryRemedy = "Check the URL and its receiver. The delivery is retried within five minutes"

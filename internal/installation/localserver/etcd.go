@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -34,11 +36,21 @@ type Etcd struct {
 	// removes that directory.
 	socketDir string
 	endpoint  string
+
+	// These fields belong to etcdspace.go.
+	usualQuota, quota int64
+	live              atomic.Int64
+	stop              context.CancelFunc
+	running           sync.WaitGroup
 }
 
 // StartEtcd starts an etcd with its data under dir, and waits until the etcd is ready. The caller
 // must close the result.
 func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
+	return startEtcd(ctx, dir, defaultQuota)
+}
+
+func startEtcd(ctx context.Context, dir string, quota int64) (*Etcd, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
@@ -49,7 +61,7 @@ func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 	if err := checkStore(dir); err != nil {
 		return nil, explainStoreError(dir, fmt.Errorf("%w: %w", errCheckFailed, err))
 	}
-	e := &Etcd{}
+	e := &Etcd{usualQuota: quota, quota: quotaFor(dir, quota)}
 	sockets := dir
 	if len(filepath.Join(dir, "client.sock")) > maxSocketPath || strings.ContainsAny(dir, urlListSyntax) {
 		if temp := os.TempDir(); len(temp) > maxTempDir || strings.ContainsAny(temp, urlListSyntax) {
@@ -65,15 +77,15 @@ func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 	e.endpoint = "unix://" + client.Path // etcd's client does not decode an escaped character, such as a space.
 
 	config := etcdConfig(dir, client, peer)
+	config.QuotaBackendBytes = e.quota
 	config.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newEtcdLogger(dir))
 	if e.server, err = embed.StartEtcd(config); err != nil {
 		return nil, errors.Join(explainStoreError(dir, err), e.Close())
 	}
 	select {
 	case <-e.server.Server.ReadyNotify():
-		if err = e.recoverFromQuota(ctx); err == nil {
-			return e, nil
-		}
+		e.keepSpace(ctx)
+		return e, nil
 	case err = <-e.server.Err():
 	case <-ctx.Done():
 		err = context.Cause(ctx)
@@ -117,6 +129,10 @@ func (e *Etcd) Client() *clientv3.Client { return v3client.New(e.server.Server) 
 func (e *Etcd) Close() error {
 	if e == nil {
 		return nil
+	}
+	if e.stop != nil {
+		e.stop()
+		e.running.Wait()
 	}
 	if e.server != nil {
 		e.server.Close()
