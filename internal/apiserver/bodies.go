@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"reflect"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -44,8 +43,15 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 		if err != nil {
 			rest = failedBody{err}
 		}
-		if err := checkAliases(body, maxBytes); err != nil {
+		strategic := strings.HasPrefix(r.Header.Get("Content-Type"), string(types.StrategicMergePatchType))
+		refuse := func(err error) {
 			responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}, w, r)
+		}
+		if err = checkAliases(body, maxBytes); err == nil && (info.Subresource == "" || strategic) {
+			err = checkWidth(info, body, strategic)
+		}
+		if err != nil {
+			refuse(err)
 			return
 		}
 		if info.Subresource == "" && mapperOf(info.Resource) != nil {
@@ -59,12 +65,12 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 		}
 		canonical, err := canonicalQuantities(body)
 		if err != nil {
-			responsewriters.ErrorNegotiated(apierrors.NewBadRequest(err.Error()), codecs, schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}, w, r)
+			refuse(apierrors.NewBadRequest(err.Error()))
 			return
 		}
-		if strings.HasPrefix(r.Header.Get("Content-Type"), string(types.StrategicMergePatchType)) {
+		if strategic {
 			if err := checkPatchStrings(info, body); err != nil {
-				responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}, w, r)
+				refuse(err)
 				return
 			}
 		}
@@ -97,19 +103,28 @@ func appliesDeclaration(patch []byte, serverSide bool) bool {
 // checkPatchStrings rejects a strategic merge patch that puts a string in a field of another type.
 // The patch handler rejects such a patch too, but its error does not name the field.
 func checkPatchStrings(info *request.RequestInfo, patch []byte) error {
-	gv := schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}
-	for kind, t := range Scheme.KnownTypes(gv) {
-		if resource, _ := meta.UnsafeGuessKindToResource(gv.WithKind(kind)); resource.Resource != info.Resource {
-			continue
-		}
-		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](utiljson.Unmarshal(patch, reflect.New(t).Interface())); ok &&
-			wrong.Value == "string" && wrong.Field != "" {
-			return apierrors.NewInvalid(gv.WithKind(kind).GroupKind(), info.Name, field.ErrorList{
-				field.TypeInvalid(field.NewPath(wrong.Field), field.OmitValueType{}, "must be of type "+wrong.Type.Kind().String()+", not a string"),
-			})
-		}
+	kind := kindOf(info)
+	obj, err := Scheme.New(kind)
+	if err != nil {
+		return nil //nolint:nilerr // the handler reports an unknown resource
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](utiljson.Unmarshal(patch, obj)); ok && wrong.Value == "string" && wrong.Field != "" {
+		return apierrors.NewInvalid(kind.GroupKind(), info.Name, field.ErrorList{
+			field.TypeInvalid(field.NewPath(wrong.Field), field.OmitValueType{}, "must be of type "+wrong.Type.Kind().String()+", not a string"),
+		})
 	}
 	return nil
+}
+
+// kindOf returns the kind of a request's resource. Its field Kind is empty if the resource is unknown.
+func kindOf(info *request.RequestInfo) schema.GroupVersionKind {
+	gv := schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}
+	for kind := range Scheme.KnownTypes(gv) {
+		if resource, _ := meta.UnsafeGuessKindToResource(gv.WithKind(kind)); resource.Resource == info.Resource {
+			return gv.WithKind(kind)
+		}
+	}
+	return gv.WithKind("")
 }
 
 // failedBody is a reader that returns the error from reading the original body.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/internalversion"
@@ -109,7 +110,20 @@ func (r REST) Delete(ctx context.Context, name string, validate rest.ValidateObj
 func (r REST) DeleteCollection(ctx context.Context, validate rest.ValidateObjectFunc, o *metav1.DeleteOptions, list *internalversion.ListOptions) (runtime.Object, error) {
 	d := deletion{kind: &r.kind, options: o, next: validate}
 	defer d.warn(ctx) // An error does not undo the deletions before it.
-	return r.Store.DeleteCollection(repostore.ForDeletion(ctx), d.validate, o, list)
+	return r.Store.DeleteCollection(repostore.ForDeletion(ctx), beforeDeadline(ctx, d.validate), o, list)
+}
+
+// beforeDeadline stops the deletion of a collection between two objects when the request has used nine
+// tenths of its time. The error has Retry-After, so client-go repeats the request up to ten times.
+func beforeDeadline(ctx context.Context, next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
+	deadline, limited := ctx.Deadline()
+	deadline = deadline.Add(-time.Until(deadline) / 10)
+	return func(ctx context.Context, obj runtime.Object) error {
+		if limited && time.Now().After(deadline) {
+			return apierrors.NewTimeoutError("the request had only enough time to delete a part of the collection: repeat it to delete the rest", 1)
+		}
+		return next(ctx, obj)
+	}
 }
 
 // deletion collects the warnings of a delete request. It computes an object's warnings in the

@@ -66,6 +66,9 @@ type Kind struct {
 	// Warnings returns the API warnings for a create or update. old is nil for a create. Warnings
 	// may be nil.
 	Warnings func(obj, old runtime.Object) []string
+	// ChangeWarnings returns warnings that are too costly to compute for the parts that a write leaves
+	// unchanged. For a create, old is an empty object. ChangeWarnings may be nil.
+	ChangeWarnings func(obj, old runtime.Object) []string
 
 	// Created returns the API warnings for a successful create request. Its arguments are the
 	// object that the client sent and the object that was stored. Created may be nil.

@@ -39,7 +39,7 @@ func (s statusStrategy) PrepareForUpdate(_ context.Context, obj, old runtime.Obj
 
 // ValidateUpdate checks the status.
 func (s statusStrategy) ValidateUpdate(_ context.Context, obj, old runtime.Object) field.ErrorList {
-	return s.kind.ValidateStatusUpdate(obj, old)
+	return FirstErrors(s.kind.ValidateStatusUpdate(obj, old))
 }
 
 // WarningsOnUpdate returns no warnings, because only controllers write the status.

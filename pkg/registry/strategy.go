@@ -87,24 +87,38 @@ func (s strategy) PrepareForUpdate(ctx context.Context, obj, old runtime.Object)
 
 // Validate checks a new object.
 func (s strategy) Validate(_ context.Context, obj runtime.Object) field.ErrorList {
-	return s.kind.Validate(obj)
+	return FirstErrors(s.kind.Validate(obj))
 }
 
 // ValidateUpdate checks a changed object.
 func (s strategy) ValidateUpdate(_ context.Context, obj, old runtime.Object) field.ErrorList {
-	return append(validateMetaUpdate(obj, old), s.kind.ValidateUpdate(obj, old)...)
+	return FirstErrors(append(validateMetaUpdate(obj, old), s.kind.ValidateUpdate(obj, old)...))
+}
+
+// FirstErrors shortens a list of errors, because Kubernetes takes quadratic time to turn it into a message.
+func FirstErrors(errs field.ErrorList) field.ErrorList {
+	const most = 100
+	return errs[:min(len(errs), most)]
 }
 
 // WarningsOnCreate returns the kind's warnings.
 func (s strategy) WarningsOnCreate(_ context.Context, obj runtime.Object) []string {
-	return s.warnings(obj, nil)
+	return append(s.warnings(obj, nil), s.changeWarnings(obj, s.kind.New())...)
 }
 
 // WarningsOnUpdate returns the kind's warnings, except for those that already applied to the old
 // object.
 func (s strategy) WarningsOnUpdate(_ context.Context, obj, old runtime.Object) []string {
 	before := s.warnings(old, nil)
-	return slices.DeleteFunc(s.warnings(obj, old), func(w string) bool { return slices.Contains(before, w) })
+	added := slices.DeleteFunc(s.warnings(obj, old), func(w string) bool { return slices.Contains(before, w) })
+	return append(added, s.changeWarnings(obj, old)...)
+}
+
+func (s strategy) changeWarnings(obj, old runtime.Object) []string {
+	if s.kind.ChangeWarnings == nil {
+		return nil
+	}
+	return s.kind.ChangeWarnings(obj, old)
 }
 
 func (s strategy) warnings(obj, old runtime.Object) []string {

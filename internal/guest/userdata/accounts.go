@@ -15,9 +15,9 @@ var (
 
 // UnconditionalAccountCommand returns the name of a command with which the user data creates a user or a
 // group without checking whether it exists, or "".
-func UnconditionalAccountCommand(data []byte) string {
-	plan, err := (&parser{budget: budget{bytes: maxSize - maxChecked}}).parse(data)
-	if err != nil {
+func (in *Inspector) UnconditionalAccountCommand(data []byte) string {
+	var plan *Plan
+	if p := new(parser); in.run(p, func() (err error) { plan, err = p.parse(data); return err }) != nil {
 		return ""
 	}
 	var text strings.Builder

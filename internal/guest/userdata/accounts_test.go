@@ -18,6 +18,6 @@ func TestUnconditionalAccountCommand(t *testing.T) {
 		"#!/bin/sh\n# useradd app\necho useradd app":                     "",
 		"#!/bin/sh\ngroupadd -f a\nadduser --system b\nadduser b a":      "",
 	} {
-		require.Equal(t, want, UnconditionalAccountCommand([]byte(text)), text)
+		require.Equal(t, want, new(Inspector).UnconditionalAccountCommand([]byte(text)), text)
 	}
 }

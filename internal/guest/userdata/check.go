@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// maxChecked limits how far Check expands user data, because the API server calls it for every write.
-	maxChecked = 1 << 20
 	// maxFindings limits the findings of each kind.
 	maxFindings = 5
 )
@@ -46,11 +44,10 @@ func withoutCloudInitSyntax(text []byte) []byte {
 // Check returns warnings about user data that a guest would reject or partly ignore. If
 // hasCloudInit is true, it omits the warnings that apply only to guests without cloud-init. The
 // warnings quote keys of the user data, but never values.
-func Check(data []byte, hasCloudInit bool) []string {
+func (in *Inspector) Check(data []byte, hasCloudInit bool) []string {
 	parse := func(cloudInit bool) (*parser, error) {
-		p := &parser{cloudInit: cloudInit, budget: budget{bytes: maxSize - maxChecked}}
-		_, err := p.parse(data)
-		return p, err
+		p := &parser{cloudInit: cloudInit}
+		return p, in.run(p, func() error { _, err := p.parse(data); return err })
 	}
 	full, err := parse(true)
 	if errors.Is(err, errTooLarge) {

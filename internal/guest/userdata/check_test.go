@@ -19,7 +19,7 @@ func TestCheck(t *testing.T) {
 		"supported": {text: everyday},
 		"script":    {text: "#!/bin/sh\nswap"},
 		"empty":     {},
-		"too large": {text: gzipped(header + "x: " + strings.Repeat("x", 2*maxChecked))},
+		"too large": {text: gzipped(header + "x: " + strings.Repeat("x", 2*maxInspected))},
 		"misspelt": {text: header + "runcmds: []\nwrite-files: []\nusers: [{name: a, ssh_authorised_keys: []}]\npower_state: {mode: halt, dealy: 1}\nzzz: 1", want: []string{
 			`unknown cloud-config key "runcmds" is ignored: did you mean "runcmd"?`,
 			`unknown cloud-config key "write-files" is ignored: did you mean "write_files"?`,
@@ -36,10 +36,10 @@ func TestCheck(t *testing.T) {
 		"no header":    {text: "runcmd: [s3cret]", want: []string{"the guest will reject it: it begins with neither #! nor #cloud-config"}},
 		"missing zero": {text: header + "write_files: [{path: /x, permissions: 644}]", want: []string{"write_files[0].permissions: cloud-init reads 644 as a decimal number: write '0644'"}},
 	} {
-		if diff := cmp.Diff(c.want, Check([]byte(c.text), true)); diff != "" {
+		if diff := cmp.Diff(c.want, new(Inspector).Check([]byte(c.text), true)); diff != "" {
 			t.Errorf("%s, with cloud-init: %s", name, diff)
 		}
-		if diff := cmp.Diff(append(c.want, c.wantWithout...), Check([]byte(c.text), false)); diff != "" {
+		if diff := cmp.Diff(append(c.want, c.wantWithout...), new(Inspector).Check([]byte(c.text), false)); diff != "" {
 			t.Errorf("%s, without cloud-init: %s", name, diff)
 		}
 	}

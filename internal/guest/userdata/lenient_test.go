@@ -76,7 +76,7 @@ func TestCheckReportsWhatCloudInitLeavesOut(t *testing.T) {
 	require.Equal(t, []string{
 		"the guest will fail to apply a part of it: bootcmd, line 2: expected a list",
 		"the guest ignores the key in line 3 that line 4 repeats",
-	}, Check([]byte("#cloud-config\nbootcmd: a\nruncmd: [a]\nruncmd: [b]"), true))
+	}, new(Inspector).Check([]byte("#cloud-config\nbootcmd: a\nruncmd: [a]\nruncmd: [b]"), true))
 }
 
 func TestUsersByName(t *testing.T) {
@@ -127,7 +127,7 @@ func TestAGuestWithoutCloudInitRunsTheRest(t *testing.T) {
 		plan, err := Parse([]byte(text))
 		require.NoError(t, err, text)
 		require.Equal(t, want, summary(plan))
-		require.Len(t, Check([]byte(text), false), 1, "the server warns about %q", text)
+		require.Len(t, new(Inspector).Check([]byte(text), false), 1, "the server warns about %q", text)
 	}
 }
 
@@ -136,8 +136,8 @@ func TestCheckWarnsAboutATruncatedMessage(t *testing.T) {
 	whole := message("text/plain", "#!/bin/sh\nrm -r /srv/cache")
 	truncated, _, _ := strings.Cut(whole, "cache")
 	for _, hasCloudInit := range []bool{false, true} {
-		require.Empty(t, Check([]byte(whole), hasCloudInit))
-		warnings := Check([]byte(truncated), hasCloudInit)
+		require.Empty(t, new(Inspector).Check([]byte(whole), hasCloudInit))
+		warnings := new(Inspector).Check([]byte(truncated), hasCloudInit)
 		require.Len(t, warnings, 1)
 		require.Contains(t, warnings[0], "no closing boundary")
 	}

@@ -3,9 +3,9 @@ package userdata
 import "path"
 
 // MountPoints returns the directories that the cloud-config key mounts names. It skips what it cannot read.
-func MountPoints(data []byte) (dirs []string) {
-	p := &parser{cloudInit: true, scripts: map[string]bool{}, budget: budget{bytes: maxSize - maxChecked}}
-	if err := p.part(data, "", "user-data"); err != nil || p.config == nil || p.config.get("mounts") == nil {
+func (in *Inspector) MountPoints(data []byte) (dirs []string) {
+	p := &parser{cloudInit: true, scripts: map[string]bool{}}
+	if in.run(p, func() error { return p.part(data, "", "user-data") }) != nil || p.config == nil || p.config.get("mounts") == nil {
 		return nil
 	}
 	mounts, _ := items(p.config.get("mounts"), "mounts", false)

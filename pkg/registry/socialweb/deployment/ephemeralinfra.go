@@ -43,11 +43,10 @@ func EphemeralInfra() registry.Kind {
 		return validation.ValidateEphemeralInfraStatusUpdate(ephemeral(o), ephemeral(old))
 	}
 	k.Warnings = func(o, old runtime.Object) []string {
-		userData := userDataWarnings(&ephemeral(o).Spec.InfraSpec)
 		if old == nil {
-			return append(validation.InfraWarnings(&ephemeral(o).Spec.InfraSpec), userData...)
+			return validation.InfraWarnings(&ephemeral(o).Spec.InfraSpec)
 		}
-		return append(validation.EphemeralInfraUpdateWarnings(ephemeral(o), ephemeral(old)), userData...)
+		return validation.EphemeralInfraUpdateWarnings(ephemeral(o), ephemeral(old))
 	}
 	return k
 }

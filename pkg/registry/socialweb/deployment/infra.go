@@ -34,11 +34,10 @@ func Infra() registry.Kind {
 		return validation.ValidateInfraStatusUpdate(infra(o), infra(old))
 	}
 	k.Warnings = func(o, old runtime.Object) []string {
-		userData := userDataWarnings(&infra(o).Spec)
 		if old == nil {
-			return append(validation.InfraWarnings(&infra(o).Spec), userData...)
+			return validation.InfraWarnings(&infra(o).Spec)
 		}
-		return append(validation.InfraUpdateWarnings(infra(o), infra(old)), userData...)
+		return validation.InfraUpdateWarnings(infra(o), infra(old))
 	}
 	return k
 }

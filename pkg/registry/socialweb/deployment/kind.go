@@ -67,6 +67,11 @@ func common(resource, singular, short string, p parts) registry.Kind {
 			trackClaims(status, spec, was)
 			complete(ctx, obj, was)
 		},
+		ChangeWarnings: func(obj, old runtime.Object) []string {
+			spec, _ := p(obj)
+			was, _ := p(old)
+			return userDataWarnings(spec, was)
+		},
 		Canonicalize: func(obj runtime.Object) { delete(obj.(metav1.Object).GetAnnotations(), model.AnnotationRestored) },
 		Created: func(sent, is runtime.Object) []string {
 			was, _ := p(sent)

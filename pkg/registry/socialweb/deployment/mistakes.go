@@ -36,17 +36,15 @@ func orMistakes(invalid field.ErrorList, obj, old runtime.Object) field.ErrorLis
 
 // hiddenData rejects a change after which the user data mounts a file system over a data path.
 func hiddenData(spec, old *v1alpha1.InfraSpec) (errs field.ErrorList) {
+	var in userdata.Inspector
 	for i := range spec.Contracts {
 		c := &spec.Contracts[i]
-		var was v1alpha1.Contract
-		if n := slices.IndexFunc(old.Contracts, func(o v1alpha1.Contract) bool { return o.Name == c.Name }); n >= 0 {
-			was = old.Contracts[n]
-		}
+		was := contractNamed(old, c.Name)
 		if c.Data == nil || was.Data != nil && c.UserData == was.UserData && slices.Equal(c.Data.Paths, was.Data.Paths) {
 			continue
 		}
-		known := hiddenPaths(&was)
-		for _, dir := range hiddenPaths(c) {
+		known := hiddenPaths(&in, was)
+		for _, dir := range hiddenPaths(&in, c) {
 			if !slices.Contains(known, dir) {
 				errs = append(errs, field.Forbidden(field.NewPath("spec", "contracts").Index(i).Child("userData"),
 					fmt.Sprintf("mounts would hide the restored files of %q in data.paths, because a restore precedes the user data: choose another mount point", dir)))
@@ -57,10 +55,10 @@ func hiddenData(spec, old *v1alpha1.InfraSpec) (errs field.ErrorList) {
 }
 
 // hiddenPaths returns the data paths over which the user data mounts a file system.
-func hiddenPaths(c *v1alpha1.Contract) []string {
+func hiddenPaths(in *userdata.Inspector, c *v1alpha1.Contract) []string {
 	if c.Data == nil {
 		return nil
 	}
-	mounted := &v1alpha1.ContractData{Paths: userdata.MountPoints([]byte(c.UserData))}
+	mounted := &v1alpha1.ContractData{Paths: in.MountPoints([]byte(c.UserData))}
 	return slices.DeleteFunc(slices.Clone(c.Data.Paths), func(dir string) bool { return !mounted.Covers(dir) })
 }

@@ -10,25 +10,47 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// userDataWarnings reports the user data that the guests would reject or partly ignore.
-func userDataWarnings(spec *v1alpha1.InfraSpec) []string {
-	var warnings []string
+// userDataWarnings reports the user data that the guests would reject or partly ignore. It parses only
+// what differs from the old spec, and omits the warnings that already applied to that.
+func userDataWarnings(spec, old *v1alpha1.InfraSpec) (warnings []string) {
+	var in userdata.Inspector
 	for i := range spec.Contracts {
 		c := &spec.Contracts[i]
-		cloudImage := strings.Contains(c.Image, "://") // only cloud images have a URL
-		for _, w := range slices.Concat(userdata.Check([]byte(c.UserData), cloudImage), restoredAccounts(c)) {
+		was := contractNamed(old, c.Name)
+		if c.UserData == was.UserData && c.Image == was.Image && (c.Data == nil) == (was.Data == nil) {
+			continue
+		}
+		found := contractWarnings(&in, c)
+		if len(found) > 0 && was.UserData != "" {
+			known := contractWarnings(&in, was)
+			found = slices.DeleteFunc(found, func(w string) bool { return slices.Contains(known, w) })
+		}
+		for _, w := range found {
 			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].userData: %s", i, printable.Line(w)))
 		}
 	}
 	return warnings
 }
 
+// contractNamed returns an empty contract if the spec has none of that name.
+func contractNamed(spec *v1alpha1.InfraSpec, name string) *v1alpha1.Contract {
+	if i := slices.IndexFunc(spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == name }); i >= 0 {
+		return &spec.Contracts[i]
+	}
+	return &v1alpha1.Contract{}
+}
+
+func contractWarnings(in *userdata.Inspector, c *v1alpha1.Contract) []string {
+	cloudImage := strings.Contains(c.Image, "://") // only cloud images have a URL
+	return slices.Concat(in.Check([]byte(c.UserData), cloudImage), restoredAccounts(in, c))
+}
+
 // restoredAccounts reports user data that works in the first guest, but can fail after a move or a restore.
-func restoredAccounts(c *v1alpha1.Contract) []string {
+func restoredAccounts(in *userdata.Inspector, c *v1alpha1.Contract) []string {
 	if c.Data == nil {
 		return nil
 	}
-	command := userdata.UnconditionalAccountCommand([]byte(c.UserData))
+	command := in.UnconditionalAccountCommand([]byte(c.UserData))
 	if command == "" {
 		return nil
 	}

@@ -1,0 +1,60 @@
+package apiserver
+
+import (
+	"bytes"
+	"encoding/json"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	"k8s.io/apiserver/pkg/endpoints/request"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+// maxEntries limits each list and map in the metadata and the spec. No field of a spec allows more.
+const maxEntries = 1024
+
+// checkWidth rejects a body with a list or a map that is too long. Several steps before the validation take
+// quadratic time. A status can have longer lists, so it is checked only if wholeBody is true.
+func checkWidth(info *request.RequestInfo, body []byte, wholeBody bool) error {
+	if bytes.Count(body, []byte(",")) < maxEntries && json.Valid(body) {
+		return nil
+	}
+	var content any
+	if utilyaml.NewYAMLOrJSONDecoder(bytes.NewReader(body), len(body)).Decode(&content) != nil {
+		return nil //nolint:nilerr // the decoder reports malformed input
+	}
+	if object, ok := content.(map[string]any); ok && !wholeBody {
+		metadata, _ := object["metadata"].(map[string]any)
+		delete(metadata, "managedFields") // It repeats the keys of the status.
+		delete(object, "status")
+	}
+	if wide := firstWide(content, nil); wide != nil {
+		return apierrors.NewInvalid(kindOf(info).GroupKind(), info.Name, field.ErrorList{wide})
+	}
+	return nil
+}
+
+// firstWide returns an error for one of the lists and maps in a value that exceed maxEntries.
+func firstWide(value any, path *field.Path) *field.Error {
+	list, _ := value.([]any)
+	object, _ := value.(map[string]any)
+	if n := len(list) + len(object); n > maxEntries {
+		if path == nil {
+			path = field.NewPath("body")
+		}
+		return field.TooMany(path, n, maxEntries)
+	}
+	for i, item := range list {
+		if wide := firstWide(item, path.Index(i)); wide != nil {
+			return wide
+		}
+	}
+	for name, item := range object {
+		if wide := firstWide(item, path.Child(printable.Value(name))); wide != nil {
+			return wide
+		}
+	}
+	return nil
+}
