@@ -16,6 +16,7 @@ import (
 	"github.com/distribution/reference"
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/textfile"
 )
 
 // buildAttributes lists the attributes of build that apply, or that do not affect the image in the guest.
@@ -137,7 +138,7 @@ func (p *Project) describeBuild(c *types.ServiceConfig) (_ *project.Build, err e
 		return nil, err
 	}
 	if b.Context = main.Key; dockerfile != "" {
-		if b.Dockerfile, err = os.ReadFile(dockerfile); err != nil {
+		if b.Dockerfile, err = textfile.Read(dockerfile); err != nil {
 			return nil, fmt.Errorf("%w; correct build.dockerfile, which is relative to the context", err)
 		}
 	}
@@ -242,7 +243,7 @@ func (p *Project) buildSecrets(config *types.BuildConfig) (_ map[string][]byte, 
 		value, found := p.model.Environment[secret.Environment]
 		switch {
 		case secret.File != "":
-			if values[id], err = os.ReadFile(p.localPath(secret.File)); err != nil {
+			if values[id], err = textfile.Read(p.localPath(secret.File)); err != nil {
 				return nil, fmt.Errorf("the secret %s: %w", ref.Source, err)
 			}
 		case secret.Environment != "" && !found:

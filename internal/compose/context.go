@@ -25,6 +25,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
+	"socialweb.computer/infra-apiserver/internal/util/textfile"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 )
 
@@ -52,7 +53,7 @@ func (p *Project) context(written, dockerfile string) (*buildContext, error) {
 	if _, err := os.Stat(ignoreFile); dockerfile == "" || err != nil {
 		ignoreFile = filepath.Join(dir, ".dockerignore")
 	}
-	rules, err := os.ReadFile(ignoreFile)
+	rules, err := textfile.Read(ignoreFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

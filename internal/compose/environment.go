@@ -61,7 +61,7 @@ func withDotEnv(o *cli.ProjectOptions) error {
 		return variables.Resolve(name)
 	}
 	for _, name := range o.EnvFiles {
-		content, err := os.ReadFile(name)
+		content, err := textfile.Read(name)
 		if err != nil {
 			return fmt.Errorf("%w; correct the file, or name another with --env-file", err)
 		}
@@ -74,22 +74,33 @@ func withDotEnv(o *cli.ProjectOptions) error {
 }
 
 func parseEnvFile(r io.Reader, name string, variables map[string]string, lookup func(string) (string, bool)) error {
-	content, err := io.ReadAll(r)
+	content, err := textfile.ReadAll(r, name)
 	if err != nil {
-		return fmt.Errorf("failed to read %s: %w", name, err)
+		return err
 	}
 	text := textfile.Decode(content)
 	// The parser would silently skip a variable that another shell has appended to UTF-16.
 	if bytes.HasSuffix(content, []byte("\n")) && !strings.HasSuffix(text, "\n") {
 		return fmt.Errorf("%s starts in UTF-16, but ends in another encoding: check its last lines, and save it as UTF-8", name)
 	}
-	return dotenv.ParseWithFormat(strings.NewReader(text), name, variables, lookup, dotenv.DotEnv)
+	var expanded expansion
+	err = dotenv.ParseWithFormat(strings.NewReader(text), name, variables, func(variable string) (string, bool) {
+		value, found := lookup(variable)
+		if !found { // The parser would look here too, but without the limit.
+			value, found = variables[variable]
+		}
+		return expanded.add(value), found
+	}, dotenv.DotEnv)
+	if tooLarge := expanded.err(); tooLarge != nil {
+		return fmt.Errorf("%s: %w", name, tooLarge)
+	}
+	return err
 }
 
 // noteEnvFile records the variables of a service's env_file. All files outside the project count as one, because a CI job gives
 // them random names.
 func (p *Project) noteEnvFile(service, written string) {
-	content, _ := os.ReadFile(p.localPath(written)) // An optional file may be missing.
+	content, _ := textfile.Read(p.localPath(written)) // An optional file may be missing.
 	variables := map[string]string{}
 	if parseEnvFile(bytes.NewReader(content), written, variables, func(string) (string, bool) { return "set", true }) != nil {
 		return // The file has another format, or resolveFiles reports the error.

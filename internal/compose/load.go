@@ -70,6 +70,7 @@ type Project struct {
 	builtImages map[string]string
 	baseImages  []string
 	contexts    map[string]*buildContext
+	expanded    expansion
 	// source names the Compose files in messages.
 	source string
 	// services contains the services of the active profiles.
@@ -198,11 +199,14 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 		}
 		names = append(names, filepath.Base(file))
 	}
-	p.source = strings.Join(names, ", ")
+	p.source, p.expanded = strings.Join(names, ", "), 0
+	if err := checkLimits(options.ConfigPaths); err != nil {
+		return err
+	}
 	_, inEnvironment := options.Environment[consts.ComposeProfiles]
 	p.choseProfiles = len(o.Profiles) > 0 || inEnvironment
-	if p.model, err = options.LoadProject(ctx); err != nil {
-		return withRemedy(err)
+	if p.model, err = options.LoadProject(ctx); err != nil || p.expanded.err() != nil {
+		return cmp.Or(p.expanded.err(), withRemedy(err))
 	}
 	p.profiles = sets.List(sets.New(p.model.Profiles...).Delete(""))
 	return nil
@@ -215,12 +219,15 @@ func (p *Project) configureLoader(o *loader.Options) {
 	}
 	substitute := o.Interpolate.Substitute // An included file has its own LookupValue, but inherits this function.
 	o.Interpolate.Substitute = func(text string, lookup template.Mapping) (string, error) {
+		if p.expanded.add(text); p.expanded.err() != nil {
+			return "", p.expanded.err()
+		}
 		return substitute(text, func(name string) (string, bool) {
 			value, found := lookup(name)
 			if name != "PWD" && name != "COMPOSE_PROJECT_NAME" {
 				p.use(name, value, found)
 			}
-			return value, found
+			return p.expanded.add(value), found
 		})
 	}
 }

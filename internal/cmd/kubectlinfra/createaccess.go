@@ -3,7 +3,6 @@ package kubectlinfra
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -63,7 +62,7 @@ func (a *accessFlags) addAccess(o *provision.LastingOptions) error {
 // readPublicKeys never quotes the file, which may contain a private key by mistake.
 func readPublicKeys(file string) (keys []string, _ error) {
 	const expected = "an OpenSSH public key file, such as ~/.ssh/id_ed25519.pub"
-	content, err := os.ReadFile(file)
+	content, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("--ssh-key: %w: specify a readable file", err)
 	}

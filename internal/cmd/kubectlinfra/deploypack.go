@@ -5,12 +5,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/client/checkout"
 	"socialweb.computer/infra-apiserver/internal/compose"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/util/textfile"
 )
 
 // pack determines the data of the Secret.
@@ -86,7 +86,7 @@ func (r *deployRun) readCredentials(ctx context.Context) (none project.Credentia
 	case r.project == nil:
 		return none, errors.New("it cannot be combined with --rollback")
 	}
-	config, err := os.ReadFile(r.registryAuth)
+	config, err := textfile.Read(r.registryAuth)
 	if err != nil {
 		return none, err
 	}

@@ -3,7 +3,6 @@ package kubectlinfra
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -15,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
+	"socialweb.computer/infra-apiserver/internal/util/textfile"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -114,9 +114,9 @@ func readScript(flag, name, expected string) (string, error) {
 	if name == "" {
 		return "", nil
 	}
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w: specify a readable file", flag, err)
+		return "", fmt.Errorf("%s: %w: specify a readable file with %s", flag, err, expected)
 	}
 	if !utf8.Valid(data) {
 		return "", fmt.Errorf("%s %q is not UTF-8 text: specify %s, saved as UTF-8", flag, name, expected)

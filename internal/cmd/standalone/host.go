@@ -22,6 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
+	"socialweb.computer/infra-apiserver/internal/util/textfile"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -50,7 +51,7 @@ func (o *hostOptions) addFlags(cmd *cobra.Command) {
 func (o *hostOptions) differences(c *Config) (flags []string) {
 	saved := c.Offer
 	image, _ := installation.PinImage(o.image) // An invalid image differs too.
-	givenKey, _ := os.ReadFile(o.relayKey)
+	givenKey, _ := textfile.Read(o.relayKey)
 	savedKey, _ := os.ReadFile(c.path(relayKeyFile))
 	for _, f := range []struct {
 		name, value string
@@ -123,7 +124,7 @@ func (s *setup) checkRelay(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--relay %w", err)
 	}
-	key, err := os.ReadFile(s.relayKey)
+	key, err := textfile.Read(s.relayKey)
 	if err != nil {
 		return fmt.Errorf("--relay-key: %w: specify a private key that the relay accepts", err)
 	}

@@ -98,7 +98,7 @@ func (c *Config) openSession(ctx context.Context, ids *atproto.DIDResolver, pass
 func (o *loginOptions) password(ctx context.Context, in io.Reader, out io.Writer) (data string, err error) {
 	if o.passwordFile != "" && o.passwordFile != "-" {
 		var content []byte
-		content, err = os.ReadFile(o.passwordFile)
+		content, err = textfile.Read(o.passwordFile)
 		data = string(content)
 	} else {
 		data, err = askSecret(ctx, in, out, "App password: ")

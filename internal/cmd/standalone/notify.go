@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -45,7 +44,7 @@ func (c *cli) newNotifyTest() *cobra.Command {
 // chooseReceiver reads the URL for notifications from --notify-url-file, or asks for it.
 func (s *setup) chooseReceiver(ctx context.Context, ask bool) (err error) {
 	if s.notifyFile != "" {
-		content, err := os.ReadFile(s.notifyFile)
+		content, err := textfile.Read(s.notifyFile)
 		if err != nil { // The message omits the value, which can be the URL itself.
 			return fmt.Errorf("--notify-url-file: specify a file that contains the URL (%w)", printable.WithoutPath(err))
 		}

@@ -24,6 +24,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
+	"socialweb.computer/infra-apiserver/internal/util/textfile"
 )
 
 // setup contains the flags and the results of infra-apiserver standalone setup.
@@ -341,7 +342,7 @@ func (s *setup) saveRelayKey() error {
 	if s.relayKey == "" {
 		return nil
 	}
-	key, err := os.ReadFile(s.relayKey)
+	key, err := textfile.Read(s.relayKey)
 	if err != nil {
 		return err
 	}

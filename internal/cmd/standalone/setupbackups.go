@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/util/prompt"
+	"socialweb.computer/infra-apiserver/internal/util/textfile"
 )
 
 // backupLocation is the storage that setup has tested.
@@ -147,7 +148,7 @@ func (s *setup) readBucket(ctx context.Context) (b backupcontroller.Bucket, err 
 		return b, errors.New("AWS_SESSION_TOKEN is set, but the service requires keys that do not expire: unset the AWS variables, or set other keys")
 	}
 	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
-		certificates, err := os.ReadFile(file)
+		certificates, err := textfile.Read(file)
 		if err != nil {
 			return b, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 		}

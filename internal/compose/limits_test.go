@@ -1,0 +1,53 @@
+package compose
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// layers returns a project in which each service depends on all services of the layer below it.
+func layers(depth, width int) files {
+	text, below := "services:\n", []string{}
+	for layer := range depth {
+		var names []string
+		for i := range width {
+			names = append(names, fmt.Sprintf("s%d-%d", layer, i))
+			text += fmt.Sprintf("  %s: {image: nginx, depends_on: [%s]}\n", names[i], strings.Join(below, ", "))
+		}
+		below = names
+	}
+	return files{"compose.yaml": text}
+}
+
+func TestInputBeyondALimitIsRefused(t *testing.T) {
+	service, huge := oneService("")["compose.yaml"], strings.Repeat("#", 5<<20)
+	doubling, long := "A=xxxxxxxx\n"+strings.Repeat("A=$A$A\n", 34), strings.Repeat("x", 100_000)
+	for name, c := range map[string]struct {
+		project files
+		want    string
+	}{
+		"large file":        {files{"compose.yaml": service + huge}, "larger than the limit of 4 MiB"},
+		"large .env":        {files{"compose.yaml": service, ".env": huge}, "larger than the limit of 4 MiB"},
+		"large env_file":    {files{"compose.yaml": oneService("env_file: a")["compose.yaml"], "a": huge}, "larger than the limit of 4 MiB"},
+		"doubling .env":     {files{"compose.yaml": service, ".env": doubling}, "expand to more than 16 MiB"},
+		"doubling env_file": {files{"compose.yaml": oneService("env_file: a")["compose.yaml"], "a": doubling}, "expand to more than 16 MiB"},
+		"repeated variable": {files{"compose.yaml": service + "x-a: " + strings.Repeat("$A", 3000), ".env": "A=" + long}, "expand to more than 16 MiB"},
+		"aliases":           {oneService("hostname: &a " + long + ", command: [" + strings.Repeat("*a, ", 3000) + "]"), "expand to more than 16 MiB"},
+		"nesting":           {files{"compose.yaml": service + "x-a: " + strings.Repeat("[", 3000) + strings.Repeat("]", 3000)}, "line 3: values are nested"},
+		"dependencies":      {layers(30, 2), "depends_on forms more than 200000 chains"},
+		"cycle":             {oneService("depends_on: [web]"), "cycle"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, err := load(t, c.project, Options{})
+			require.ErrorContains(t, err, c.want)
+		})
+	}
+}
+
+func TestLargeOrdinaryProjectIsWithinTheLimits(t *testing.T) {
+	_, err := load(t, layers(4, 12), Options{})
+	require.NoError(t, err)
+}
