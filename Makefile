@@ -276,7 +276,7 @@ gate-tools: $(XTERM)
 CODE_SUITES := cross race fuzz
 # Nothing here builds or downloads kcp, so the summary lists its suite as left out if the program is missing.
 KCP_SUITE = $(shell command -v kcp >/dev/null || echo -)e2e-kcp
-SERVER_SUITES = test-integration verify-monitoring e2e-control-planes e2e-oldest-kubernetes e2e-helm $(KCP_SUITE)
+SERVER_SUITES = test-integration verify-monitoring e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-memory $(KCP_SUITE)
 CONTROLLER_SUITES := simulation e2e-backups
 WEB_SUITES := e2e-console e2e-webapps
 MACHINE_SUITES := test-windows e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
@@ -287,7 +287,7 @@ test-code: ## Run the slow suites cross, race and fuzz
 	@$(RUN_SUITES) $(CODE_SUITES)
 
 .PHONY: test-server
-test-server: ## Run the slow suites test-integration, verify-monitoring, e2e-control-planes, e2e-oldest-kubernetes, e2e-helm and e2e-kcp
+test-server: ## Run the slow suites test-integration, verify-monitoring, e2e-control-planes, e2e-oldest-kubernetes, e2e-helm, e2e-memory and e2e-kcp
 	@$(RUN_SUITES) $(SERVER_SUITES)
 
 .PHONY: test-controllers

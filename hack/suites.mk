@@ -49,7 +49,7 @@ screenshot: $(BROWSER) ## Regenerate the README's screenshot, docs/console.png
 .PHONY: e2e
 e2e: ## Run all end-to-end suites below except e2e-kcp, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
-e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-backups e2e-webapps e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
+e2e: needs-node e2e-guests e2e-console e2e-control-planes e2e-oldest-kubernetes e2e-helm e2e-memory e2e-backups e2e-webapps e2e-tools e2e-containers e2e-qemu e2e-debian e2e-services e2e-standalone node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
 e2e: E2E_TIMEOUT := 90m
@@ -67,6 +67,10 @@ endif
 .PHONY: e2e-guests
 e2e-guests: $(CONTROL_PLANE) devcluster ## Run the lifecycle of deployments and real guests on a real control plane, and follow the README on run-cluster
 	$(E2E_TEST) ./test/e2e/guests ./test/e2e/recovery ./test/e2e/contracts ./test/devcluster
+
+.PHONY: e2e-memory
+e2e-memory: needs-test user-namespaces build bin/kubectl ## Run standalone within 512 MiB while a followed account writes its costliest records
+	$(E2E_TEST) ./test/memory
 
 .PHONY: e2e-kcp
 e2e-kcp: kcp-program needs-test user-namespaces devcluster bin/kubectl $(REFERENCE_PDS) ## Run TestKCP, and follow the README on run-kcp (requires kcp on the PATH)
@@ -181,7 +185,7 @@ FUZZTIME ?= 100000x
 fuzz: ## Run each fuzz target with mutated inputs (PKGS=…, FUZZTIME=1m for longer)
 	$(FAST_GC) hack/fuzz.sh $(FUZZTIME) $(PKGS)
 
-BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane ./test/bench/databases ./test/e2e/backups ./test/services,$(PKGS))
+BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane ./test/bench/databases ./test/memory ./test/e2e/backups ./test/services,$(PKGS))
 
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench

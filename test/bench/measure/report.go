@@ -35,6 +35,7 @@ const (
 	Names       = "HTTPS names"
 	Visitors    = "Visitors"
 	Console     = "Console"
+	Memory      = "Memory"
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 
