@@ -20,6 +20,8 @@ const (
 	defaultQuota = 2 << 30
 	// spaceInterval is how often the size of the store is checked.
 	spaceInterval = time.Second
+	// listGrace is how long a list has for its later pages, unless the store is more than half full.
+	listGrace = 30 * time.Second
 	// slackShare is the part of the quota, as its reciprocal, that old versions of objects and free pages may always take.
 	slackShare = 32
 )
@@ -49,56 +51,69 @@ func (e *Etcd) Usage() Usage {
 	return Usage{Live: e.live.Load(), Quota: e.usualQuota}
 }
 
-// keepSpace calls freeSpace once, and then in the background until Close. The API server deletes only
-// history that is five to ten minutes old, which is too late for frequent writes of large objects.
+// keepSpace checks the size of the store now, and then in the background until Close. The API server deletes
+// only history that is five to ten minutes old, which is too late for frequent writes of large objects.
 func (e *Etcd) keepSpace(ctx context.Context) {
 	ctx, e.stop = context.WithCancel(context.WithoutCancel(ctx))
 	earlier, failed := e.mark(), false
 	check := func() {
-		err := e.freeSpace(ctx, earlier) // A list that has just begun still needs its revision.
-		if err != nil && !failed && ctx.Err() == nil {
-			klog.FromContext(ctx).Error(err, "Failed to free space in the store, will try again")
+		needed, urgent := e.needsSpace()
+		if needed && !urgent && time.Since(earlier.at) < listGrace {
+			return
 		}
-		earlier, failed = e.mark(), err != nil
+		if needed {
+			err := e.freeSpace(ctx, earlier)
+			if err != nil && !failed && ctx.Err() == nil {
+				klog.FromContext(ctx).Error(err, "Failed to free space in the store, will try again")
+			}
+			failed = err != nil
+		}
+		earlier = e.mark()
 	}
 	check()
 	e.running.Go(func() { wait.Until(check, spaceInterval, ctx.Done()) })
 }
 
-// A mark is a revision, and the bytes that the store used at that time.
-type mark struct{ revision, used int64 }
-
-func (e *Etcd) mark() mark {
-	return mark{e.server.Server.KV().Rev(), e.server.Server.Backend().SizeInUse()}
+// A mark has the revision and the used bytes of the store at some time.
+type mark struct {
+	at             time.Time
+	revision, used int64
 }
 
-// freeSpace deletes the history before a mark if it takes as much space as the data, or half of the
-// remaining space. It then shrinks the file if that is worthwhile, and ends the alarm of the quota, which
-// etcd keeps even across restarts.
-func (e *Etcd) freeSpace(ctx context.Context, before mark) error {
-	server, slack := e.server.Server, e.quota/slackShare
-	alarms := slices.DeleteFunc(server.Alarms(), func(a *etcdserverpb.AlarmMember) bool { return a.Alarm != etcdserverpb.AlarmType_NOSPACE })
-	used := server.Backend().SizeInUse()
+func (e *Etcd) mark() mark {
+	return mark{time.Now(), e.server.Server.KV().Rev(), e.server.Server.Backend().SizeInUse()}
+}
+
+// quotaAlarms returns the alarms that block writes. etcd keeps them even across restarts.
+func (e *Etcd) quotaAlarms() []*etcdserverpb.AlarmMember {
+	return slices.DeleteFunc(e.server.Server.Alarms(), func(a *etcdserverpb.AlarmMember) bool { return a.Alarm != etcdserverpb.AlarmType_NOSPACE })
+}
+
+// needsSpace reports whether the history may take as much space as the data, or half of the remaining space.
+func (e *Etcd) needsSpace() (needed, urgent bool) {
+	used, full := e.server.Server.Backend().SizeInUse(), len(e.quotaAlarms()) > 0
 	live := min(e.live.Load(), used) // The API server also deletes history.
 	e.live.Store(live)
-	if len(alarms) == 0 && used-live < max(slack, min(live, (e.quota-live)/2)) {
-		return nil
-	}
-	client := e.Client()
+	return full || used-live > max(e.quota/slackShare, min(live, (e.quota-live)/2)), full || used > e.quota/2
+}
+
+// freeSpace deletes the history before a mark. It then shrinks the file if that is worthwhile, and ends the alarms of the quota.
+func (e *Etcd) freeSpace(ctx context.Context, before mark) (err error) {
+	client, backend, slack := e.Client(), e.server.Server.Backend(), e.quota/slackShare
 	defer client.Close() //nolint:errcheck // it has no connection
+	recent := max(0, backend.SizeInUse()-before.used)
 	if _, err := client.Compact(ctx, before.revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return fmt.Errorf("compact: %w", err)
 	}
-	server.Backend().ForceCommit() // This updates the sizes.
-	live, size := server.Backend().SizeInUse(), server.Backend().Size()
-	e.live.Store(max(0, live-max(0, used-before.used))) // The writes after the mark may be history too.
+	backend.ForceCommit() // This updates the sizes.
+	used, size := backend.SizeInUse(), backend.Size()
+	e.live.Store(max(0, used-recent)) // The recent writes may be history too.
 	// etcd reuses free pages, but compares the size of the whole file with the quota.
-	var err error
-	if free := size - live; free > max(4*slack, 2*live) || free > slack && size > e.quota-slack {
-		err = server.Defragment()
+	if free := size - used; free > max(4*slack, 2*used) || free > slack && size > e.quota-slack {
+		err = e.server.Server.Defragment()
 	}
-	for _, alarm := range alarms {
-		if server.Backend().Size() < e.quota-slack {
+	for _, alarm := range e.quotaAlarms() {
+		if backend.Size() < e.quota-slack {
 			_, failed := client.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: alarm.MemberID, Alarm: alarm.Alarm})
 			err = errors.Join(err, failed)
 		}

@@ -43,13 +43,17 @@ func (m *mount) followed() bool { return !m.Default && !m.published() }
 // throttled reports whether an ingest is waiting for the rate limit.
 func (m *mount) throttled() bool { return m.allowance.writes.TokensAt(m.hub.clock.Now()) < 0 }
 
-// accept waits until a record may replace a view, which need not exist. It returns the result of fit.
+// accept waits until a record may replace a view, which need not exist. It returns the record, or an
+// unreadable one if the record does not fit.
 func (m *mount) accept(ctx context.Context, key atproto.Key, rec *atproto.Record, old objectdb.View) (*atproto.Record, error) {
 	if !m.followed() {
 		return rec, nil
 	}
-	rec = m.fit(key, rec)
-	size := max(sizeOf(rec), len(old.Data)+len(old.Stamp.Remainder)) // The object of an invalid record keeps its content.
+	size := sizeOf(rec)
+	if rec.Value != nil && !m.allowance.resize(key, size) {
+		rec, size = &atproto.Record{CID: rec.CID, Unreadable: errOverAllowance}, 0
+	}
+	size = max(size, len(old.Data)+len(old.Stamp.Remainder)) // The object of an invalid record keeps its content.
 	now := m.hub.clock.Now()
 	turn := m.allowance.writes.ReserveN(now, size)
 	if err := sleep.On(ctx, m.hub.clock, turn.DelayFrom(now)); err != nil {
@@ -59,12 +63,9 @@ func (m *mount) accept(ctx context.Context, key atproto.Key, rec *atproto.Record
 	return rec, nil
 }
 
-// fit counts a record against the allowance and returns it. If the record does not fit, the result is an unreadable record.
-func (m *mount) fit(key atproto.Key, rec *atproto.Record) *atproto.Record {
-	if !m.followed() || rec.Value == nil || m.allowance.resize(key, sizeOf(rec)) {
-		return rec
-	}
-	return &atproto.Record{CID: rec.CID, Unreadable: errOverAllowance}
+// fits counts a record against the allowance, and reports whether that has succeeded.
+func (m *mount) fits(key atproto.Key, rec *atproto.Record) bool {
+	return !m.followed() || m.allowance.resize(key, sizeOf(rec))
 }
 
 func sizeOf(rec *atproto.Record) int {

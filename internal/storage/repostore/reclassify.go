@@ -23,7 +23,7 @@ func (m *mount) reclassify(ctx context.Context, shown shownViews, held heldRecor
 		switch rec := encoded.Decode(); {
 		case s.translate.IsIndex(key.RKey, rec) && !hasView:
 			delete(held, key)
-		case view.CID == rec.CID && (s.translate.IsIndex(key.RKey, rec) || view.Invalid && s.translate.Valid(key.RKey, rec) && m.fit(key, rec) == rec):
+		case view.CID == rec.CID && (s.translate.IsIndex(key.RKey, rec) || view.Invalid && s.translate.Valid(key.RKey, rec) && m.fits(key, rec)):
 			// If a concurrent write intervened, the next resync tries again.
 			if err := s.decodeAgain(ctx, m, key, rec); err != nil && !errors.Is(err, objectdb.ErrMoved) {
 				return err
