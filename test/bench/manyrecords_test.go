@@ -77,7 +77,7 @@ func (e *env) benchStart(b *testing.B) {
 		where: "validating, converting and encoding each record, decoding it in the watch cache, and one etcd transaction per object, which gives each object its own resourceVersion",
 	}, ratio(rebuilt.median(), theirs.median()))
 	add(b, result{
-		what: fmt.Sprintf("First start over %d records, to the first consistent list", many), ours: ours.String(), theirs: "a restart: " + restarted.String(), goal: "≤ 2",
+		what: fmt.Sprintf("First start over %d records, to the first consistent list", many), ours: ours.String(), theirs: "a restart: " + restarted.String(), goal: "≤ 1.5",
 		where: "starting the process, etcd, PDS session, certificates and API server; rebuilding the views; one full list",
 	}, ratio(ours.median(), restarted.median()))
 }

@@ -80,18 +80,18 @@ func (e *env) keys(b *testing.B, prefix string) float64 {
 // created, and after the objects were listed many times.
 func (e *env) benchMemory(b *testing.B, empty, full, listed memory) {
 	n := float64(e.n)
-	row := func(what string, ours, kube float64, where string) {
+	row := func(what, goal string, ours, kube float64, where string) {
 		add(b, measure.Row{
 			What: fmt.Sprintf("%s for %d objects", what, e.n), Ours: fmt.Sprintf("%s, %s per object", mib(ours), kib(ours/n)),
-			Theirs: fmt.Sprintf("CRD: %s, %s per object", mib(kube), kib(kube/n)), Ratio: ours / kube, Goal: "—", Where: where,
+			Theirs: fmt.Sprintf("CRD: %s, %s per object", mib(kube), kib(kube/n)), Ratio: ours / kube, Goal: goal, Where: where,
 		})
 	}
-	row("Live memory", full.ours.live-empty.ours.live, full.kube.live-empty.kube.live, "typed objects against maps in the watch cache, and its history")
-	row("Resident memory once filled", full.ours.resident-empty.ours.resident, full.kube.resident-empty.kube.resident,
+	row("Live memory", "≤ 0.7", full.ours.live-empty.ours.live, full.kube.live-empty.kube.live, "typed objects against maps in the watch cache, and its history")
+	row("Resident memory once filled", "—", full.ours.resident-empty.ours.resident, full.kube.resident-empty.kube.resident,
 		fmt.Sprintf("the same, and uncollected garbage. Total: %s (empty: %s), kube-apiserver %s (empty: %s)", mib(full.ours.resident), mib(empty.ours.resident), mib(full.kube.resident), mib(empty.kube.resident)))
-	row("Resident memory after the lists", listed.ours.resident-empty.ours.resident, listed.kube.resident-empty.kube.resident,
+	row("Resident memory after the lists", "—", listed.ours.resident-empty.ours.resident, listed.kube.resident-empty.kube.resident,
 		fmt.Sprintf("uncollected garbage from the lists. Total: %s, kube-apiserver %s, which also proxied this server's lists", mib(listed.ours.resident), mib(listed.kube.resident)))
-	row("Keys and values in etcd", full.ourKeys-empty.ourKeys, full.crdKeys-empty.crdKeys,
+	row("Keys and values in etcd", "—", full.ourKeys-empty.ourKeys, full.crdKeys-empty.crdKeys,
 		"the object, its stamp and its uid. The database with both is "+mib(full.database))
 }
 
