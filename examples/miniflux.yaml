@@ -1,4 +1,4 @@
-# Miniflux and its PostgreSQL in two guests. Replace app.example.net, and create the Secret first. See docs/recipes.md.
+# Miniflux and its PostgreSQL in two guests. Replace app.example.net, and create the Secret first. See examples/README.md.
 # It requires a Debian 13 container or virtual machine. The guests of `make run` cannot install packages.
 apiVersion: socialweb.computer/v1alpha1
 kind: Infra

@@ -1,4 +1,4 @@
-# Debian's PostgreSQL package, with a database and a user that are both named "app". See docs/recipes.md.
+# Debian's PostgreSQL package, with a database and a user that are both named "app". See examples/README.md.
 # It requires a Debian 13 container or virtual machine. The guests of `make run` cannot install packages.
 apiVersion: socialweb.computer/v1alpha1
 kind: Infra

@@ -42,7 +42,7 @@ func TestDocumentedFlagsExist(t *testing.T) {
 	// A name such as "--audit-…" refers to all flags with that prefix.
 	flag := regexp.MustCompile(`(?:^|[\s(])--([a-z][a-z0-9-]*)(…?)`)
 	seen := 0
-	for _, name := range []string{"operations.md", "troubleshooting.md", "cluster-setup.md", "kcp.md", "upgrading.md", "reference/cluster.md"} {
+	for _, name := range []string{"operations.md", "troubleshooting.md", "cluster-setup.md", "kcp.md", "reference/cluster.md"} {
 		doc, err := os.ReadFile(filepath.Join("..", "..", "docs", name))
 		if err != nil {
 			t.Fatal(err)

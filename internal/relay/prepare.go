@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// preparation is the block that docs/relay.md shows. It has that page's example user and ports.
+// preparation is the block that docs/hosting.md shows. It has that page's example user and ports.
 //
 //go:embed prepare.txt
 var preparation string

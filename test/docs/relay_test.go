@@ -8,7 +8,7 @@ import (
 )
 
 func TestRelayPageShowsTheScriptThatSetupPrints(t *testing.T) {
-	page, err := os.ReadFile("../../docs/relay.md")
+	page, err := os.ReadFile("../../docs/hosting.md")
 	require.NoError(t, err)
 	script, err := os.ReadFile("../../internal/relay/prepare.txt")
 	require.NoError(t, err)

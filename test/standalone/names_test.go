@@ -88,7 +88,7 @@ func (w *world) startGateway(alice *machine) {
 	_, err := alice.do("infra-apiserver standalone setup alice.test --request-from bob.test,carol.test", w.account("alice").Password)
 	require.NoError(t, err)
 	alice.run(`ssh-keygen -q -t ed25519 -N "" -f /var/lib/infra-apiserver/relay.key`)
-	newRelay(t).paste(strings.Replace(w.page(t, "relay.md"), "THE LINE IN relay-key.pub\n", alice.run("cat /var/lib/infra-apiserver/relay.key.pub"), 1))
+	newRelay(t).paste(strings.Replace(w.page(t, "hosting.md"), "THE LINE IN relay-key.pub\n", alice.run("cat /var/lib/infra-apiserver/relay.key.pub"), 1))
 	config := "gateway:" + codeBlock(t, w.page(t, "names.md"), "yaml\ngateway:")
 	config = regexp.MustCompile(`hostKey: .*`).ReplaceAllLiteralString(config, "hostKey: "+sh(t, "cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub"))
 	_, err = alice.do("cat >>/etc/infra-apiserver/standalone.yaml; systemctl start infra-apiserver", config)

@@ -102,7 +102,7 @@ func testTutorial(t *testing.T, w *world) {
 	refuses(regexp.MustCompile(`--relay(-key)? \S+`).ReplaceAllString(setup, ""), "no public IPv4 address")
 	// Bob pastes the page's block. After the relay has lost its configuration, he pastes the block that setup prints.
 	require.Regexp(t, relayBlock, refuses(setup, "refused the key"))
-	r.paste(strings.Replace(w.page(t, "relay.md"), "THE LINE IN relay-key.pub\n", bob.run("cat relay-key.pub"), 1))
+	r.paste(strings.Replace(w.page(t, "hosting.md"), "THE LINE IN relay-key.pub\n", bob.run("cat relay-key.pub"), 1))
 	r.stop()
 	sh(t, "rm /etc/ssh/sshd_config.d/*")
 	r.start()

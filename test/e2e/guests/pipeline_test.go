@@ -138,7 +138,7 @@ func TestRoleForOneInfra(t *testing.T) {
 	install(t)
 	ed, name, other, user := editor(t), harness.Name(t), plane.Infra(t, requested("web")), harness.Name(t)
 	admin, guest := plane.Kubectl(t), plugin(t, plane.KubectlAs(t, user))
-	admin.RunIn(t, strings.NewReplacer("[web]", "["+name+"]", "web-login", user).Replace(manualBlock(t, "reference/access.md", "infras/ssh")), "create", "-f", "-")
+	admin.RunIn(t, strings.NewReplacer("[web]", "["+name+"]", "web-login", user).Replace(manualBlock(t, "user-guide.md", "infras/ssh")), "create", "-f", "-")
 	admin.Run(t, "create", "clusterrole", user+"-get", "--verb=get", "--resource=infras", "--resource-name="+other)
 	for _, role := range []string{user, user + "-get"} {
 		admin.Run(t, "create", "clusterrolebinding", role, "--clusterrole="+role, "--user="+user)
