@@ -35,7 +35,7 @@ func (s script) after(start string) script {
 	return s
 }
 
-// The rows are those of the table in docs/reference/compose.md. The update has changed web and api, but not side.
+// The rows cover the table in docs/reference/compose.md. The update has changed web and api, but not side.
 func TestVerdict(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
