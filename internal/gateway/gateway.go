@@ -27,7 +27,13 @@
 // An HTTP/2 request needs a slot of its connection before it is forwarded, and each slot stands for one SSH window. A
 // connection always gets six slots. It gets more while its slots fit into its share, and the slots of all
 // connections fit into half of what charges may take. A download that has been paused for two seconds does not count
-// toward the six while the slots of all connections fit into three quarters of what charges may take.
+// toward the six while the slots of all connections fit into three quarters of what charges may take. A response of up
+// to 128 KiB or an event stream returns its slot as soon as it starts, and a long poll loses it when other requests wait.
+//
+// # Admission
+//
+// A request counts toward [Limits].RouteConcurrency only for its first 250 ms, and a WebSocket never counts. A request that
+// waits for a slot does not count toward MaxRequests. Beyond 4,096 connections without a request, the oldest is closed.
 package gateway
 
 import (

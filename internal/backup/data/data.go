@@ -5,6 +5,17 @@
 //
 // The package never follows a symbolic link. It opens each directory relative to its parent, so a
 // path can be longer than PATH_MAX.
+//
+// # Pauses
+//
+// If files change during a backup, the backup stops the guest's processes to get a consistent copy. Before that
+// pause, it copies the busy files of more than 256 KiB to a spool on the guest's disk, so the pause only has to update
+// the copies. A file that does not fit into the spool is hashed during the pause, and its changes must fit into
+// [PauseMemory]. If the installation also hosts the guest, the spool takes at most half of the host's free space that
+// other backups have not reserved.
+//
+// A pause scans only the entries that have changed during the backup, and the [RecentEntries] that had changed last
+// before it. All other entries are compared before and after the pause. If one differs, a second pause scans every entry.
 package data
 
 import (
