@@ -294,3 +294,13 @@ func TestHolder(t *testing.T) {
 		t.Error("a Pod was accepted as the owning deployment")
 	}
 }
+
+// An object that is rebuilt from an invalid record has an empty spec, which must not count as the removal of its contracts.
+func TestInvalidRecordOfARebuiltObjectReleasesNoGuest(t *testing.T) {
+	d := infra("")
+	d.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionRecordValid, Status: metav1.ConditionFalse, Reason: "Invalid"}}
+	got := Decide(&Observed{Deployment: d, Now: now, Listed: true, Untracked: []*v1alpha1.ComputeContract{contract("7:Held")}})
+	if len(got.Actions) > 0 || len(got.Status.Requests) > 0 {
+		t.Errorf("actions = %+v, requests = %+v, want none", got.Actions, got.Status.Requests)
+	}
+}

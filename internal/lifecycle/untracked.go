@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -17,6 +19,9 @@ import (
 func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, unwanted []*v1alpha1.ComputeContract) {
 	d := o.Deployment
 	// If a replacement was in progress, prefer the ComputeContract whose guest is running.
+	if m == modeLive && d.lacksDeclaration() {
+		return nil, nil
+	}
 	unnamed := slices.Clone(o.Untracked)
 	runs := func(cc *v1alpha1.ComputeContract) bool {
 		return cc.Status.Phase == v1alpha1.ComputeHeld && !cc.Spec.Release
@@ -55,6 +60,12 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, unwanted []
 		})
 	}
 	return adopted, unwanted
+}
+
+// lacksDeclaration reports whether the deployment may have been rebuilt from an invalid record. Its
+// spec is then empty, although the record can still declare its guests.
+func (d *Deployment) lacksDeclaration() bool {
+	return len(d.Spec.Contracts) == 0 && meta.IsStatusConditionFalse(d.Status.Conditions, v1alpha1.ConditionRecordValid)
 }
 
 // retireOrphan returns the next action to release or delete a ComputeContract that no contract needs.
