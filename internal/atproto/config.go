@@ -22,7 +22,7 @@ const (
 	DefaultReadAttempts = 3
 	// DefaultMaxExportBytes limits the size of an export, and DefaultMaxAnonymousExportBytes that of a client
 	// without credentials, whose account may belong to anybody.
-	DefaultMaxExportBytes, DefaultMaxAnonymousExportBytes = 512 << 20, 32 << 20
+	DefaultMaxExportBytes, DefaultMaxAnonymousExportBytes = 512 << 20, 64 << 20
 	// maxResponseBytes limits the size of a JSON response. It is enough for one record of 1 MiB in
 	// which every character is escaped.
 	maxResponseBytes = 8 << 20

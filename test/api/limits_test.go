@@ -94,13 +94,23 @@ func TestFollowedAccountHasAnAllowance(t *testing.T) {
 	f.bob.put(t, "wide", withNotes("too wide", slices.Repeat([]any{record{}}, 200_000)))
 	require.Contains(t, problemOf("wide"), "more than 10000 objects")
 
+	f.bob.put(t, "large1", record{"$type": infraCollection, "description": 5})
+	require.Contains(t, problemOf("large1"), "description")
+	f.bob.put(t, "later", withNotes("the invalid record has freed nothing", long))
+	require.Contains(t, problemOf("later"), "16 MiB in total")
+
+	awaitWaiting := func(want int) {
+		t.Helper()
+		waitFor(t, "a waiting record to take the free space", func() error {
+			waiting := slices.DeleteFunc([]string{"app", "new", "later"}, func(name string) bool { return problemOf(name) == "" })
+			if len(waiting) != want {
+				return fmt.Errorf("%q are waiting, want %d records", waiting, want)
+			}
+			return nil
+		})
+	}
 	f.bob.remove(t, "large0")
-	require.Equal(t, http.StatusNotFound, f.do(t, request{path: infras + "/large0"}).status)
-	f.restart(t)
-	waitFor(t, "a waiting record to take the free space", func() error {
-		if app, added := problemOf("app"), problemOf("new"); (app == "") == (added == "") {
-			return fmt.Errorf("the problems are %q and %q, want exactly one", app, added)
-		}
-		return nil
-	})
+	awaitWaiting(2)
+	f.restart(t, func() { f.bob.put(t, "large2", infraRecord("short")) })
+	awaitWaiting(1)
 }

@@ -2,31 +2,33 @@ package repostore
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync"
+	"time"
 
 	"golang.org/x/time/rate"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 	"socialweb.computer/infra-apiserver/internal/util/sleep"
 )
 
 // Anybody may own a followed account, so its records must fill neither the store nor the memory.
-// Each replica enforces these limits for the records that it ingests.
+// Each replica enforces these limits for the records that it ingests. A size is that of the stored view.
 const (
-	// followedBytes limits the total size of the large records. A record that does not fit is treated as invalid.
+	// followedBytes limits the total size of the large views. A record that does not fit is invalid until there is room.
 	followedBytes = 16 << 20
-	// A record up to smallRecord bytes always fits, because a collection limits the number of records.
-	smallRecord = 8 << 10
+	// A view up to smallView bytes always fits, because a collection limits the number of views.
+	smallView = 8 << 10
 	// followedRate limits the bytes that are written per second. etcd and the watch cache keep every
 	// version of an object for minutes. Edits that arrive while an ingest waits are merged.
 	followedRate = 128 << 10
 )
 
-var errOverAllowance = fmt.Errorf("the large records of a followed account can have %d MiB in total, and this one does not fit: "+
-	"shorten or delete records that have more than %d KiB", followedBytes>>20, smallRecord>>10)
+var errOverAllowance = fmt.Errorf("the large objects of a followed account can have %d MiB in total, and this one does not fit: "+
+	"shorten or delete its largest records", followedBytes>>20)
 
 // allowance tracks how much of these limits a repository uses.
 type allowance struct {
@@ -35,74 +37,117 @@ type allowance struct {
 	mu    sync.Mutex // guards the fields below
 	large map[atproto.Key]int
 	total int
+	// unfit has the size that each record needs that does not fit.
+	unfit map[atproto.Key]int
+}
+
+func newAllowance() *allowance {
+	return &allowance{writes: rate.NewLimiter(followedRate, 2*followedBytes), large: map[atproto.Key]int{}, unfit: map[atproto.Key]int{}}
 }
 
 // followed reports whether the repository is neither the workspace's default nor one that it has credentials to write.
 func (m *mount) followed() bool { return !m.Default && !m.published() }
 
-// throttled reports whether an ingest is waiting for the rate limit.
-func (m *mount) throttled() bool { return m.allowance.writes.TokensAt(m.hub.clock.Now()) < 0 }
-
-// accept waits until a record may replace a view, which need not exist. It returns the record, or an
-// unreadable one if the record does not fit.
-func (m *mount) accept(ctx context.Context, key atproto.Key, rec *atproto.Record, old objectdb.View) (*atproto.Record, error) {
-	if !m.followed() {
-		return rec, nil
-	}
-	size := sizeOf(rec)
-	if rec.Value != nil && !m.allowance.resize(key, size) {
-		rec, size = &atproto.Record{CID: rec.CID, Unreadable: errOverAllowance}, 0
-	}
-	size = max(size, len(old.Data)+len(old.Stamp.Remainder)) // The object of an invalid record keeps its content.
-	now := m.hub.clock.Now()
-	turn := m.allowance.writes.ReserveN(now, size)
-	if err := sleep.On(ctx, m.hub.clock, turn.DelayFrom(now)); err != nil {
-		turn.CancelAt(m.hub.clock.Now())
-		return nil, err
-	}
-	return rec, nil
+// throttledFor returns how long it takes until earlier writes are within the rate. The result can be negative.
+func (m *mount) throttledFor() time.Duration {
+	return time.Duration(-m.allowance.writes.TokensAt(m.hub.clock.Now()) / followedRate * float64(time.Second))
 }
 
-// fits counts a record against the allowance, and reports whether that has succeeded.
-func (m *mount) fits(key atproto.Key, rec *atproto.Record) bool {
-	return !m.followed() || m.allowance.resize(key, sizeOf(rec))
+// awaitAllowance waits until the repository may write a view. Call it before reading anything, which would be outdated afterwards.
+func (m *mount) awaitAllowance(ctx context.Context) error {
+	for wait := m.throttledFor(); wait > 0; wait = m.throttledFor() {
+		if err := sleep.On(ctx, m.hub.clock, wait); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func sizeOf(rec *atproto.Record) int {
-	encoded, _ := json.Marshal(rec.Value) // Every value of the data model has a JSON form.
-	return len(encoded)
+// withinAllowance builds the view of a record, and counts it against the allowance of a followed account.
+// If the view does not fit, it builds the view of an unreadable record instead. The mount may be nil.
+func (s *Store) withinAllowance(m *mount, rec *atproto.Record, build func(*atproto.Record) (runtime.Object, objectdb.Stamp, error)) (runtime.Object, objectdb.Stamp, error) {
+	obj, st, err := build(rec)
+	if err != nil || m == nil || !m.followed() {
+		return obj, st, err
+	}
+	uri, _ := objectdb.ParseURI(st.URI)
+	size, err := s.db.SizeOf(obj, st)
+	if err == nil && !m.allowance.resize(uri.Key, size, st.Invalid != "") {
+		if obj, st, err = build(&atproto.Record{CID: rec.CID, Unreadable: errOverAllowance}); err == nil {
+			st.Unfit = size
+			size, err = s.db.SizeOf(obj, st)
+		}
+	}
+	m.allowance.writes.ReserveN(m.hub.clock.Now(), size)
+	return obj, st, err
 }
 
-// resize sets the size of a record, unless the record would grow beyond the allowance.
-func (a *allowance) resize(key atproto.Key, size int) bool {
+// resize sets the size of a view. Unless the change is forced, it refuses to grow beyond the allowance.
+func (a *allowance) resize(key atproto.Key, size int, force bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if growth := size - a.large[key]; size > smallRecord && growth > 0 && a.total+growth > followedBytes {
+	if !force && !a.fitsLocked(key, size) {
+		a.unfit[key] = size
 		return false
 	}
-	a.setLocked(key, size)
+	delete(a.unfit, key)
+	a.total -= a.large[key]
+	delete(a.large, key)
+	if size > smallView {
+		a.large[key], a.total = size, a.total+size
+	}
 	return true
 }
 
-func (a *allowance) release(key atproto.Key) { a.resize(key, 0) }
+func (a *allowance) fitsLocked(key atproto.Key, size int) bool {
+	return size <= max(smallView, a.large[key]) || a.total-a.large[key]+size <= followedBytes
+}
 
-// recount replaces the counted sizes with those of the views.
-func (a *allowance) recount(shown shownViews) {
+// release forgets a record that has no view.
+func (a *allowance) release(key atproto.Key) { a.resize(key, 0, true) }
+
+// fitting returns a record that did not fit, but fits now. It returns one at a time, because each uses up room.
+func (a *allowance) fitting() (atproto.Key, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.large, a.total = nil, 0
-	for key, view := range shown {
-		a.setLocked(key, view.Size)
+	for key, size := range a.unfit {
+		if a.fitsLocked(key, size) {
+			return key, true
+		}
+	}
+	return atproto.Key{}, false
+}
+
+// ingestFitting ingests the records for which there is room now.
+func (m *mount) ingestFitting(ctx context.Context) error {
+	for key, ok := m.allowance.fitting(); ok; key, ok = m.allowance.fitting() {
+		if err := m.ingest(ctx, backlog.Task{Key: key}); err != nil {
+			return err
+		}
+		m.allowance.forgetIfFitting(key) // The ingest had nothing to do, for example because the object is gone.
+	}
+	return nil
+}
+
+func (a *allowance) forgetIfFitting(key atproto.Key) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.fitsLocked(key, a.unfit[key]) {
+		delete(a.unfit, key)
 	}
 }
 
-func (a *allowance) setLocked(key atproto.Key, size int) {
-	a.total -= a.large[key]
-	delete(a.large, key)
-	if size > smallRecord {
-		if a.large == nil {
-			a.large = map[atproto.Key]int{}
+// recount replaces the counted sizes with those of the views. Only a followed account has sizes.
+func (a *allowance) recount(shown shownViews, followed bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.large, a.unfit, a.total = map[atproto.Key]int{}, map[atproto.Key]int{}, 0
+	for key, view := range shown {
+		if followed && view.Size > smallView {
+			a.large[key], a.total = view.Size, a.total+view.Size
 		}
-		a.large[key], a.total = size, a.total+size
+		if view.Unfit > 0 {
+			a.unfit[key] = view.Unfit
+		}
 	}
 }

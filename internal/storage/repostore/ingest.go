@@ -50,6 +50,9 @@ func (s *Store) ingest(ctx context.Context, m *mount, key atproto.Key, o ingestO
 	ctx, span := m.recordSpan(ctx, "ingest", key)
 	defer func() { span.End(kindOf(err)) }()
 	uri := objectdb.URIOf(m.Repo.DID(), key)
+	if err := m.awaitAllowance(ctx); err != nil {
+		return err
+	}
 	var proved *proof
 	for i, moved := 0, 0; moved < attempts; i++ {
 		err := s.ingestOnce(ctx, m, uri, o, &proved)
@@ -113,7 +116,7 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 		s.hub.step("ingest.before-settle")
 		return s.settle(ctx, ref, uri, sn, rec, commit.Rev, o)
 	}
-	if sn.Exists() && sn.Stamp.Rev >= commit.Rev && (sn.Stamp.CID == cidIn(rec) || sn.Stamp.Orphaned()) { // After a rollback, the CID can differ although the rev has not advanced.
+	if sn.Exists() && sn.Stamp.Rev >= commit.Rev && (sn.Stamp.Reflects(cidIn(rec)) || sn.Stamp.Orphaned()) { // After a rollback, the CID can differ although the rev has not advanced.
 		return nil
 	}
 	s.hub.step("ingest.before-write")
@@ -147,7 +150,7 @@ func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI,
 
 // syncView makes the view match the record. No intent may be open.
 func (s *Store) syncView(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
-	if rec == nil {
+	if rec == nil && !hasFinalizers(sn) && !sn.Stamp.Held {
 		m.allowance.release(uri.Key)
 	}
 	g := sn.GuardFor(uri)
@@ -175,12 +178,8 @@ func (s *Store) syncView(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 	case sn.Stamp.Orphaned():
 		m.deferKey(uri.Key) // recreated externally; served after the old object is deleted
 		return nil
-	case sn.Stamp.CID == rec.CID:
+	case sn.Stamp.Reflects(rec.CID):
 		return s.sameAgain(ctx, ref, uri, sn, rev, o)
-	}
-	rec, err := m.accept(ctx, uri.Key, rec, sn.View)
-	if err != nil {
-		return err
 	}
 	return s.editedElsewhere(ctx, ref, sn, rec, rev, g, o)
 }
@@ -234,12 +233,15 @@ func (s *Store) deletedElsewhere(ctx context.Context, ref objectdb.Ref, sn objec
 // editedElsewhere copies an externally edited record's declaration to the object and keeps the other
 // fields.
 func (s *Store) editedElsewhere(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard, o ingestOptions) error {
-	obj, st, err := s.edited(sn, rec, rev, o)
+	m, _, _ := s.mountFor(ref.Workspace, sn.Stamp.URI) // The functions below accept a nil mount.
+	obj, st, err := s.withinAllowance(m, rec, func(rec *atproto.Record) (runtime.Object, objectdb.Stamp, error) {
+		obj, st, err := s.edited(sn, rec, rev, o)
+		if err == nil {
+			err = s.followStatus(m, obj, sn.Stamp, &st, rec)
+		}
+		return obj, st, err
+	})
 	if err != nil {
-		return err
-	}
-	m, _, _ := s.mountFor(ref.Workspace, st.URI) // followStatus accepts a nil mount
-	if err := s.followStatus(m, obj, sn.Stamp, &st, rec); err != nil {
 		return err
 	}
 	return s.db.PutView(ctx, ref, sn.View, obj, st, g, nil)

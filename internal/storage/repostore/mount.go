@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
-	"golang.org/x/time/rate"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
@@ -36,7 +35,7 @@ type mount struct {
 	settlingFailed     atomic.Bool  // true if the last attempt to settle an expired intent has met an outage
 	identityChanges    atomic.Int64 // counts created and deleted identities; see members.go
 
-	allowance allowance
+	allowance *allowance
 	claim     claimCache
 	// These three fields belong to the handling of a rollback; see hold.go.
 	//   - rolledBackFrom is set while a rollback is being handled.
@@ -73,7 +72,7 @@ func newMount(h *Hub, r MountedRepo) *mount {
 	if b, ok := r.Repo.(budgetReporter); ok {
 		m.reserve = reserve.NewGuard(r.Repo, b.Budget(), h.clock)
 	}
-	m.allowance.writes = rate.NewLimiter(followedRate, 2*followedBytes)
+	m.allowance = newAllowance()
 	m.progress = backlog.NewProgress(m.wake)
 	return m
 }
@@ -138,7 +137,10 @@ func (m *mount) catchUp(ctx context.Context) error {
 			return err
 		})
 	}
-	return group.Wait()
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return m.ingestFitting(ctx)
 }
 
 // ingest updates one record's view to at least t.Rev.

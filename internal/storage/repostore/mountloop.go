@@ -188,7 +188,8 @@ func (m *mount) idle() bool {
 
 // hasWork reports whether the mount's goroutine has anything to do.
 func (m *mount) hasWork() bool {
-	return m.progress.HasPending() || m.waits() || m.knownOutage() != nil
+	_, fitting := m.allowance.fitting()
+	return fitting || m.progress.HasPending() || m.waits() || m.knownOutage() != nil
 }
 
 // waits reports whether any record waits for a free name or for capacity.

@@ -50,9 +50,6 @@ func (s *Store) createFromRecord(ctx context.Context, m *mount, ref objectdb.Ref
 		}
 		defer done()
 	}
-	if rec, err = m.accept(ctx, uri.Key, rec, sn.View); err != nil {
-		return err
-	}
 	obj, st, err := s.objectFromRecord(m, ref, uri, sn.Identity, by, rec, rev, sn.Deleted)
 	if err != nil {
 		return err
@@ -108,6 +105,12 @@ func (s *Store) waitForCapacity(ctx context.Context, m *mount, uri objectdb.URI,
 // objectFromRecord builds the object for a record that has no view. Either the record is new, or
 // its view was lost. If c is not nil, the object becomes a child of that collection.
 func (s *Store) objectFromRecord(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb.Identity, c *child, rec *atproto.Record, rev, lastDeletion string) (runtime.Object, objectdb.Stamp, error) {
+	return s.withinAllowance(m, rec, func(rec *atproto.Record) (runtime.Object, objectdb.Stamp, error) {
+		return s.newObject(m, ref, uri, id, c, rec, rev, lastDeletion)
+	})
+}
+
+func (s *Store) newObject(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb.Identity, c *child, rec *atproto.Record, rev, lastDeletion string) (runtime.Object, objectdb.Stamp, error) {
 	now := s.hub.clock.Now()
 	obj := s.mapper.New()
 	accessor, err := meta.Accessor(obj)

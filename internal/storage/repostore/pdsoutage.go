@@ -68,7 +68,7 @@ func (m *mount) limitRead(ctx context.Context) (context.Context, context.CancelF
 	switch {
 	case !m.StaleReads:
 		return context.WithCancel(ctx)
-	case m.knownOutage() != nil || m.stalled.Load() || m.throttled():
+	case m.knownOutage() != nil || m.stalled.Load() || m.throttledFor() > 0:
 		return context.WithTimeout(ctx, m.hub.checkTimeout)
 	}
 	return context.WithTimeout(ctx, staleReadTimeout)

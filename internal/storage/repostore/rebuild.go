@@ -182,8 +182,7 @@ const rebuildBytes = 512 << 10
 // The transaction's conditions fail if a concurrent write is in progress. The record is then
 // ingested individually later.
 func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
-	rec, err := r.m.accept(ctx, key, r.held[key].Decode(), objectdb.View{})
-	if err != nil {
+	if err := r.m.awaitAllowance(ctx); err != nil {
 		return err
 	}
 	id := r.ids[key.RKey]
@@ -192,7 +191,7 @@ func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
 	if r.by.adopts(id) {
 		by = &child{of: r.by, in: r.m}
 	}
-	obj, st, err := r.objectFromRecord(r.m, ref, uri, id, by, rec, r.export.Rev, r.lastDeletion)
+	obj, st, err := r.objectFromRecord(r.m, ref, uri, id, by, r.held[key].Decode(), r.export.Rev, r.lastDeletion)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 //   - An index record must not get an object, so reclassify removes it from the "held" map.
 //   - An earlier version of this program may have considered a valid record invalid. The record's
 //     view is then updated, even though the record has not changed.
-//     The same applies to a record that exceeded the allowance of a followed account.
 func (m *mount) reclassify(ctx context.Context, shown shownViews, held heldRecords) error {
 	for key, encoded := range held {
 		s := m.hub.storeFor(key.Collection)
@@ -23,7 +22,7 @@ func (m *mount) reclassify(ctx context.Context, shown shownViews, held heldRecor
 		switch rec := encoded.Decode(); {
 		case s.translate.IsIndex(key.RKey, rec) && !hasView:
 			delete(held, key)
-		case view.CID == rec.CID && (s.translate.IsIndex(key.RKey, rec) || view.Invalid && s.translate.Valid(key.RKey, rec) && m.fits(key, rec)):
+		case view.CID == rec.CID && (s.translate.IsIndex(key.RKey, rec) || view.Invalid && s.translate.Valid(key.RKey, rec)):
 			// If a concurrent write intervened, the next resync tries again.
 			if err := s.decodeAgain(ctx, m, key, rec); err != nil && !errors.Is(err, objectdb.ErrMoved) {
 				return err

@@ -99,7 +99,7 @@ func (m *mount) resyncLocked(ctx context.Context, g backlog.Gap, head string, wa
 	if err != nil {
 		return err
 	}
-	m.allowance.recount(shown)
+	m.allowance.recount(shown, m.followed())
 	m.big.Store(len(shown) > smallRepo)
 	m.hub.step("compare.before-listing")
 	held, exported, err := m.records(ctx, stores, shown)

@@ -19,7 +19,7 @@ import (
 // the record is invalid, Pull changes only the stamp and the RecordValid condition. The object then
 // keeps its last valid declaration.
 func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.Record, rev string) error {
-	st.CID, st.Rev, st.Held, st.HoldReason = rec.CID, rev, false, ""
+	st.CID, st.Rev, st.Held, st.HoldReason, st.Unfit = rec.CID, rev, false, "", 0
 	uri, _ := objectdb.ParseURI(st.URI)
 	remainder, err := t.decodeRecord(uri.RKey, rec, obj)
 	var invalid *InvalidRecordError

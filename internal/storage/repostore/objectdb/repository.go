@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
@@ -115,20 +116,28 @@ type Shown struct {
 	CID string
 	// Invalid is true if the record could not be decoded.
 	Invalid bool
-	// Size is the number of stored bytes.
-	Size int
+	// Size is the result of SizeOf, and Unfit is that of the stamp.
+	Size, Unfit int
 }
+
+// SizeOf returns the bytes that an object and the parts of its record take in a view.
+func (t *Table) SizeOf(obj runtime.Object, st Stamp) (int, error) {
+	data, err := t.Encode(obj)
+	return st.sizeWith(data), err
+}
+
+func (s Stamp) sizeWith(object []byte) int { return len(object) + len(s.Remainder) + len(s.Foreign) }
 
 // ShownViews adds the views of a repository's records to a map.
 func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto.Key]Shown) error {
 	prefix := t.Keys.Views() + RefOf(t.ResourcePrefix, ws, "").Key
 	return t.Each(ctx, prefix, func(_ string, value []byte, _ int64) error {
-		st, _, err := OpenStamp(value)
+		st, object, err := OpenStamp(value)
 		if err != nil {
 			return nil //nolint:nilerr // skip a corrupt view; a read of that object reports the error
 		}
 		if uri, ok := ParseURI(st.URI); ok && uri.DID == did {
-			into[uri.Key] = Shown{CID: st.CID, Invalid: st.Invalid != "", Size: len(value)}
+			into[uri.Key] = Shown{CID: st.CID, Invalid: st.Invalid != "" && st.Unfit == 0, Size: st.sizeWith(object), Unfit: st.Unfit}
 		}
 		return nil
 	})

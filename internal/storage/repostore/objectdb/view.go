@@ -69,6 +69,8 @@ type Stamp struct {
 	// Invalid is the reason why the record at CID is not served. If it is set, the object keeps its last valid
 	// declaration.
 	Invalid string `json:"invalid,omitempty"`
+	// Unfit is set if the record is invalid only because its account has no room for it. It is the size that the view would have.
+	Unfit int `json:"unfit,omitempty"`
 	// Published is the digest of the last published status. Overwritten counts how often another
 	// writer has replaced that status in the record; see publisher.go.
 	Published   string `json:"published,omitempty"`
@@ -90,6 +92,9 @@ type Stamp struct {
 
 // Bound reports whether the view is bound to a record.
 func (s Stamp) Bound() bool { return s.URI != "" }
+
+// Reflects reports whether an ingest of the record with this CID would change nothing.
+func (s Stamp) Reflects(cid string) bool { return s.CID == cid && (s.Unfit == 0 || s.Held) }
 
 // Orphaned reports whether the record was deleted externally while finalizers keep the object.
 func (s Stamp) Orphaned() bool { return s.Missing() && !s.Held }
