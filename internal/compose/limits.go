@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"socialweb.computer/infra-apiserver/internal/util/textfile"
 )
@@ -40,24 +42,26 @@ func (e *expansion) err() error {
 	return nil
 }
 
-// checkLimits checks the size, the nesting and the dependencies of Compose files. It skips a pipe, which can be read only
-// once, and leaves all other errors to compose-go.
+// checkLimits checks the size, the nesting and the dependencies of Compose files, and of the files that they include
+// or extend. It skips a pipe, which can be read only once, and leaves all other errors to compose-go.
 func checkLimits(files []string) error {
 	dependencies := map[string][]string{}
-	for _, name := range files {
-		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+	files = slices.Clone(files)
+	for i := 0; i < len(files); i++ {
+		if info, err := os.Stat(files[i]); err != nil || !info.Mode().IsRegular() {
 			continue
 		}
-		content, err := textfile.Read(name)
+		referenced, err := checkFile(files[i], dependencies)
 		if err != nil {
-			return fmt.Errorf("%w; check the name after -f", err)
+			return err
 		}
-		var document yaml.Node
-		for decoder := yaml.NewDecoder(bytes.NewReader(content)); decoder.Decode(&document) == nil; {
-			if line := tooDeep(&document, 0); line > 0 {
-				return fmt.Errorf("line %d: values are nested more than %d levels deep: check the brackets", line, maxNesting)
+		for _, name := range referenced {
+			if !filepath.IsAbs(name) {
+				name = filepath.Join(filepath.Dir(files[i]), name)
 			}
-			addDependencies(&document, dependencies)
+			if !slices.Contains(files, name) {
+				files = append(files, name)
+			}
 		}
 	}
 	counted, total := map[string]int{}, 0
@@ -69,6 +73,55 @@ func checkLimits(files []string) error {
 	return nil
 }
 
+// checkFile checks one file, and adds the dependencies of its services to a map. It returns the files that it refers to.
+func checkFile(name string, dependencies map[string][]string) (referenced []string, _ error) {
+	content, err := textfile.Read(name)
+	if err != nil {
+		return nil, fmt.Errorf("%w; check that it is a Compose file", err)
+	}
+	var document yaml.Node
+	for decoder := yaml.NewDecoder(bytes.NewReader(content)); decoder.Decode(&document) == nil; {
+		if line := tooDeep(&document, 0); line > 0 {
+			return nil, fmt.Errorf("line %d of %s: values are nested more than %d levels deep: check the brackets", line, filepath.Base(name), maxNesting)
+		}
+		var file struct {
+			Include  []any
+			Services map[string]struct {
+				DependsOn any `yaml:"depends_on"`
+				Extends   any
+			}
+		}
+		_ = document.Decode(&file) // compose-go reports the errors.
+		for _, included := range file.Include {
+			if long, ok := included.(map[string]any); ok {
+				included = long["path"]
+			}
+			referenced = append(referenced, namesIn(included)...)
+		}
+		for service, s := range file.Services {
+			dependencies[service] = sets.List(sets.New(dependencies[service]...).Insert(namesIn(s.DependsOn)...))
+			extends, _ := s.Extends.(map[string]any)
+			referenced = append(referenced, namesIn(extends["file"])...)
+		}
+	}
+	return referenced, nil
+}
+
+// namesIn returns a string, the items of a list, or the keys of a mapping.
+func namesIn(value any) (names []string) {
+	switch v := value.(type) {
+	case string:
+		return []string{v}
+	case map[string]any:
+		return slices.Collect(maps.Keys(v))
+	case []any:
+		for _, item := range v {
+			names = append(names, namesIn(item)...)
+		}
+	}
+	return names
+}
+
 // tooDeep returns the line of a value that exceeds maxNesting, or zero.
 func tooDeep(node *yaml.Node, depth int) (line int) {
 	if depth > maxNesting {
@@ -78,25 +131,6 @@ func tooDeep(node *yaml.Node, depth int) (line int) {
 		line = tooDeep(node.Content[i], depth+1)
 	}
 	return line
-}
-
-func addDependencies(document *yaml.Node, to map[string][]string) {
-	var file struct {
-		Services map[string]struct {
-			DependsOn any `yaml:"depends_on"`
-		}
-	}
-	_ = document.Decode(&file) // compose-go reports the errors.
-	for name, service := range file.Services {
-		long, _ := service.DependsOn.(map[string]any)
-		names := slices.AppendSeq(to[name], maps.Keys(long))
-		short, _ := service.DependsOn.([]any)
-		for _, other := range short {
-			names = append(names, fmt.Sprint(other))
-		}
-		slices.Sort(names)
-		to[name] = slices.Compact(names)
-	}
 }
 
 // countPaths returns the number of chains that begin with a service, or just over maxDependencyPaths.

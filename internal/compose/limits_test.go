@@ -36,8 +36,10 @@ func TestInputBeyondALimitIsRefused(t *testing.T) {
 		"doubling env_file": {files{"compose.yaml": oneService("env_file: a")["compose.yaml"], "a": doubling}, "expand to more than 16 MiB"},
 		"repeated variable": {files{"compose.yaml": service + "x-a: " + strings.Repeat("$A", 3000), ".env": "A=" + long}, "expand to more than 16 MiB"},
 		"aliases":           {oneService("hostname: &a " + long + ", command: [" + strings.Repeat("*a, ", 3000) + "]"), "expand to more than 16 MiB"},
-		"nesting":           {files{"compose.yaml": service + "x-a: " + strings.Repeat("[", 3000) + strings.Repeat("]", 3000)}, "line 3: values are nested"},
+		"nesting":           {files{"compose.yaml": service + "x-a: " + strings.Repeat("[", 3000) + strings.Repeat("]", 3000)}, "line 3 of compose.yaml: values are nested"},
 		"dependencies":      {layers(30, 2), "depends_on forms more than 200000 chains"},
+		"included file":     {files{"compose.yaml": "include: [a/b.yaml]", "a/b.yaml": "include: [{path: [c.yaml]}]", "a/c.yaml": layers(30, 2)["compose.yaml"]}, "chains"},
+		"extended file":     {files{"compose.yaml": oneService("extends: {file: a, service: web}")["compose.yaml"], "a": service + huge}, "larger than the limit"},
 		"cycle":             {oneService("depends_on: [web]"), "cycle"},
 	} {
 		t.Run(name, func(t *testing.T) {
