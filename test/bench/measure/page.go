@@ -20,24 +20,24 @@ var (
 	marker = regexp.MustCompile(`<!-- ([^:]+): (.+) -->`)
 )
 
-// Report prints all rows of a section, and updates the page at path, which is docs/benchmarks.md, and the
-// page with the other rows. If only some benchmarks were selected, an
-// incomplete section is printed but does not change the page.
+// Report prints all rows of a section. It updates the page at path, which is docs/benchmarks.md, the README, and the
+// page with the other rows. If only some benchmarks were selected, an incomplete section changes no page.
 func Report(path, machine string, s *Section) error {
 	if _, err := fmt.Fprintf(os.Stdout, "\n%s", s); err != nil {
 		return err
 	}
-	detailsPath := filepath.Join(filepath.Dir(path), "..", "test", "bench", "README.md")
-	page, err := os.ReadFile(path)
-	if err != nil {
-		return err
+	root := filepath.Join(filepath.Dir(path), "..")
+	paths := []string{path, filepath.Join(root, "README.md"), filepath.Join(root, "test", "bench", "README.md")}
+	var pages []string
+	for _, name := range paths {
+		page, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		pages = append(pages, string(page))
 	}
-	details, err := os.ReadFile(detailsPath)
-	if err != nil {
-		return err
-	}
-	const separator = "\n\f\n" // Either both pages change, or neither does.
-	updated, err := UpdatePage(string(page)+separator+string(details), machine, s)
+	const separator = "\n\f\n" // Either all pages change, or none does.
+	updated, err := UpdatePage(strings.Join(pages, separator), machine, s)
 	if errors.Is(err, ErrIncomplete) && !Whole() {
 		_, err = fmt.Fprintf(os.Stdout, "\n%s is unchanged: %v\n", path, err)
 		return err
@@ -45,8 +45,10 @@ func Report(path, machine string, s *Section) error {
 	if err != nil {
 		return fmt.Errorf("update %s: %w", path, err)
 	}
-	first, second, _ := strings.Cut(updated, separator)
-	return errors.Join(os.WriteFile(path, []byte(first), 0o644), os.WriteFile(detailsPath, []byte(second), 0o644))
+	for i, page := range strings.Split(updated, separator) {
+		err = errors.Join(err, os.WriteFile(paths[i], []byte(page), 0o644))
+	}
+	return err
 }
 
 // Write calls Report with the current state of this machine.

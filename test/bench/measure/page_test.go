@@ -32,7 +32,9 @@ func TestReportUpdatesOnlyChosenRowsAndTheSummary(t *testing.T) {
 	t.Parallel()
 	const forUsers = "| A GET <!-- Relay: GET: one --> | 1ms | 1ms | 1.00 |\n"
 	root := t.TempDir()
-	require.NoError(t, os.CopyFS(root, fstest.MapFS{"docs/benchmarks.md": {Data: []byte(forUsers)}, "test/bench/README.md": {Data: []byte(page)}}))
+	require.NoError(t, os.CopyFS(root, fstest.MapFS{
+		"docs/benchmarks.md": {Data: []byte(forUsers)}, "README.md": {Data: []byte(forUsers)}, "test/bench/README.md": {Data: []byte(page)},
+	}))
 	path := filepath.Join(root, "docs", "benchmarks.md")
 	want := strings.NewReplacer(
 		"| 1ms | 1ms | 1.00 | ≤ 1.3: met |", "| 2ms | 1ms | 2.00 | ≤ 1.3: **missed** |",
@@ -43,9 +45,11 @@ func TestReportUpdatesOnlyChosenRowsAndTheSummary(t *testing.T) {
 		got, err := os.ReadFile(filepath.Join(root, "test", "bench", "README.md"))
 		require.NoError(t, err)
 		require.Equal(t, want, string(got))
-		got, err = os.ReadFile(path)
-		require.NoError(t, err)
-		require.Equal(t, "| A GET <!-- Relay: GET: one --> | 2ms | 1ms | 2.00 |\n", string(got))
+		for _, name := range []string{path, filepath.Join(root, "README.md")} {
+			got, err = os.ReadFile(name)
+			require.NoError(t, err)
+			require.Equal(t, "| A GET <!-- Relay: GET: one --> | 2ms | 1ms | 2.00 |\n", string(got))
+		}
 	}
 }
 
