@@ -71,7 +71,7 @@ func readPages(t *testing.T, files fs.FS) map[string]string {
 		switch {
 		case err != nil || name == ".":
 			return err
-		case entry.IsDir() && (entry.Name()[0] == '.' || slices.Contains([]string{"bin", "dist", "node_modules"}, entry.Name())):
+		case entry.IsDir() && isBuildOutput(entry):
 			return fs.SkipDir
 		case path.Ext(name) != ".md":
 			return nil
@@ -82,6 +82,11 @@ func readPages(t *testing.T, files fs.FS) map[string]string {
 	}))
 	require.Contains(t, pages, "README.md")
 	return pages
+}
+
+// isBuildOutput also returns true for a hidden directory.
+func isBuildOutput(dir fs.DirEntry) bool {
+	return dir.Name()[0] == '.' || slices.Contains([]string{"bin", "dist", "node_modules"}, dir.Name())
 }
 
 // anchors returns the link targets in a page. These are its explicit anchors and the anchors that
