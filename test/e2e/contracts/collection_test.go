@@ -63,7 +63,7 @@ func putRecord(t *testing.T, a *harness.Account, rkey, state string) {
 	})
 }
 
-// ACC29-COLLECTION-ENUMERATE: In this test, an account has two records. The first belongs to an
+// In this test, an account has two records. The first belongs to an
 // existing Infra, and the second was written directly to the PDS. A collection must list both
 // records, but create an object only for the second one. The new object must have the declaration
 // from that record.
@@ -97,7 +97,7 @@ func TestCollectionEnumerate(t *testing.T) {
 	}
 }
 
-// ACC29-REMOTE-DELETE: A collection follows a record, and the record is deleted at the PDS. The
+// A collection follows a record, and the record is deleted at the PDS. The
 // record's Infra releases its contracts and is then deleted. The Infra is not recreated.
 func TestRemoteDelete(t *testing.T) {
 	t.Parallel()

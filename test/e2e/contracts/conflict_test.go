@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ACC29-CONFLICT (a): In this test, the server loses all access to a repository. A patch must
+// In this test, the server loses all access to a repository. A patch must
 // then fail with an error that states the reason, and must not be stored. Meanwhile, the record is
 // edited at the PDS. After access is restored, the object must adopt those edits.
 func TestConflictAccessWithdrawn(t *testing.T) {
@@ -72,7 +72,7 @@ func setAccess(t *testing.T, repo string, access v1alpha1.RepoAccess) {
 	plane.Granted(t, repo, access)
 }
 
-// ACC29-CONFLICT (b): A record is edited while the server's putRecord call is in flight. The edit
+// A record is edited while the server's putRecord call is in flight. The edit
 // to the record wins, so the API client gets 409. The object adopts the record's declaration and
 // reports SyncConflict.
 //

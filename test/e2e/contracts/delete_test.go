@@ -24,7 +24,7 @@ func deployed(t *testing.T, f *harness.Fulfiller, repo string) string {
 	return name
 }
 
-// ACC29-DELETE-RELEASES: When a deployed Infra is deleted, its contract is released first. After
+// When a deployed Infra is deleted, its contract is released first. After
 // the release, the ComputeContract, the record and the Infra are deleted in that order. Foreground
 // and orphan deletion also involve the cluster's garbage collector, but the order must stay the
 // same.

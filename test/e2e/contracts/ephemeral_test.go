@@ -103,7 +103,7 @@ func ended(t *testing.T, a *harness.Account, o *v1alpha1.EphemeralInfra, h *hist
 	awaitNoRecord(t, a, harness.EphemeralInfraCollection, o.Name)
 }
 
-// ACC29-EPHEMERAL-END: At its deadline, an EphemeralInfra releases its Held contract. The object
+// At its deadline, an EphemeralInfra releases its Held contract. The object
 // and its record are then deleted.
 func TestEphemeralEnd(t *testing.T) {
 	t.Parallel()

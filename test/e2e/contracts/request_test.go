@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ACC29-STAGED-NO-RFP: A staged contract is only declared, so it never gets a ComputeContract. The
+// A staged contract is only declared, so it never gets a ComputeContract. The
 // only market record in the repository is the one that names the executor.
 func TestStagedNoRFP(t *testing.T) {
 	t.Parallel()
@@ -39,7 +39,7 @@ func TestStagedNoRFP(t *testing.T) {
 	}
 }
 
-// ACC29-REQUEST-DEPLOY: The test requests a contract with one patch. A new ComputeContract must
+// The test requests a contract with one patch. A new ComputeContract must
 // appear, owned by the Infra. The test then imitates the controller that provides the guest (the
 // fulfiller). Each step of that controller must appear in the Infra, and the result must appear in
 // the record. The name of the contract's Secret must appear in the ComputeContract, but not in the

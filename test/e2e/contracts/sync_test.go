@@ -48,7 +48,7 @@ func awaitInSync(t *testing.T, a *harness.Account, name string) {
 	})
 }
 
-// ACC29-RECORD-EDIT-PULL: Editing a record at the PDS changes its object. After the status is
+// Editing a record at the PDS changes its object. After the status is
 // published again, the object has the record's CID.
 func TestRecordEditPull(t *testing.T) {
 	t.Parallel()
@@ -76,7 +76,7 @@ func TestRecordEditPull(t *testing.T) {
 	}
 }
 
-// ACC29-KCP-EDIT-PUSH: A patch of the object is written to the record before the server responds.
+// A patch of the object is written to the record before the server responds.
 func TestKCPEditPush(t *testing.T) {
 	t.Parallel()
 	alice := plane.Account(t, "alice")

@@ -33,7 +33,7 @@ func requested(names ...string) func(*v1alpha1.Infra) {
 	}
 }
 
-// ACC29-REQUEST-DEPLOY: A user with only the edit role patches an Infra to request a contract. The
+// A user with only the edit role patches an Infra to request a contract. The
 // contract gets a guest, and the guest receives the contract's Secret. The user can log in, and the
 // record names the host.
 func TestRequestDeploy(t *testing.T) {
@@ -80,7 +80,7 @@ func awaitEvents(t *testing.T, contract string, reasons ...string) {
 	})
 }
 
-// ACC29-DELETE-RELEASES: Deleting a deployed Infra ends its guest first. Until the guest has ended,
+// Deleting a deployed Infra ends its guest first. Until the guest has ended,
 // the contract is Releasing and the Infra and its record remain. After that, the Infra and the
 // record are deleted.
 func TestDeleteReleases(t *testing.T) {

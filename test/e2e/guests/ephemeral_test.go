@@ -57,7 +57,7 @@ func nearDeadline(t *testing.T) (*v1alpha1.EphemeralInfra, map[string]any) {
 	}
 }
 
-// ACC29-EPHEMERAL-END: When an EphemeralInfra reaches its deadline, its guest must end. The object
+// When an EphemeralInfra reaches its deadline, its guest must end. The object
 // and its record must then be deleted.
 func TestEphemeralEnd(t *testing.T) {
 	t.Parallel()
