@@ -194,7 +194,8 @@ GO_TEST = $(GO_TEST_CACHED) -count=1
 PACKAGE_FLAGS = $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m
 
 # Every package is in one of four tiers. `make test` runs those that none of these lists names, which are mainly
-# the API server and the controllers.
+# the API server and the controllers. A build tag would save the same linking time, but every file and every other tag
+# would depend on it. With lists, a new package joins the quick tier, and `go test ./PACKAGE` runs all its ordinary tests.
 #
 # `make test-units` runs the unit tests of guests, providers, backups, the gateway and the development tools.
 UNIT_PKGS := ./internal/guest/... ./internal/cmd/infraguest $(addprefix ./internal/compose/,runner verdict transfer docker) \

@@ -38,6 +38,8 @@ type SessionStore interface {
 
 // savedSession keeps the refresh token of a password session, encrypted with the password. Its methods do nothing
 // on a nil receiver. A failure is only logged, because a login can replace the saved token.
+//
+// Unlike an OAuth session, it needs no lock, because its refresh token stays valid for a while after its use.
 type savedSession struct {
 	store SessionStore
 	key   string
@@ -45,6 +47,7 @@ type savedSession struct {
 	generated bool
 	// Both ciphers derive their key from the password on first use. That takes tens of milliseconds
 	// for the stretched cipher, so a password that is known to be random gets the fast one.
+	// Stretching the passwords of 1,000 workspaces would add a minute to each start.
 	fast, stretched lazyCipher
 }
 

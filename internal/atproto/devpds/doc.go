@@ -1,4 +1,5 @@
-// Package devpds is an embedded Personal Data Server for `dev` mode and fast tests.
+// Package devpds is an embedded Personal Data Server for `dev` mode and fast tests. Because of it,
+// `make run` needs no runtime other than Go, and starts in seconds.
 //
 // For every call that this project makes, the server matches the reference PDS (npm @atproto/pds)
 // in status codes, error names and quirks. A comparison test sends the same requests to both

@@ -47,6 +47,7 @@ type AutoOptions struct {
 // Auto is a Source that switches between the firehose and polling to limit network traffic. While
 // it reads the firehose, it counts the bytes of events that have no subscriber. If those bytes
 // exceed an allowance, Auto polls the subscribed repositories until the firehose is quiet again.
+// The firehose of a busy PDS can carry gigabytes a day.
 //
 // While Auto polls, it uses a Jetstream event only as a signal to poll early. Subscribers therefore
 // always get verified and complete events. That holds even if the Jetstream is down, lags or omits

@@ -15,4 +15,7 @@
 //
 // The stored tokens are encrypted, so the store alone reveals nothing. The encryption key is
 // derived from the credential.
+//
+// The lock is a field of the stored tokens, and not a lease. A lease would expire while its replica has spent the
+// refresh token but cannot reach the store yet. Another replica would then send that token again.
 package oauth

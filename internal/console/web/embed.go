@@ -1,4 +1,5 @@
-// Package web contains the console's page. The page is handwritten and has no build step.
+// Package web contains the console's page. The page is handwritten and has no framework or build step,
+// so that `make run` requires only Go.
 //
 // The directory static/terminal contains the sandboxed frame that runs xterm.js. `make xterm` copies
 // xterm.js and its licenses from npm into static/terminal/xterm, which git ignores. The package also

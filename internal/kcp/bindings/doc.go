@@ -11,4 +11,6 @@
 //
 // The Watcher persists nothing. After the Watcher starts, the state of an unlisted workspace is
 // unknown for GracePeriod. Results that were already written to objects remain.
+//
+// The objects of a workspace that is gone are kept, because its guests are still rented. Package release removes them.
 package bindings

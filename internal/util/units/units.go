@@ -3,6 +3,9 @@
 //
 // An error gives the reason and the correct form. It does not repeat the value, because the caller
 // reports the value together with the name of the flag or key.
+//
+// Manifests do not accept these spellings, because a value such as "2GB" or "2 days" would break typed clients and
+// other Kubernetes tools.
 package units
 
 import (

@@ -21,6 +21,8 @@ import (
 // fails if the quota has changed since it was read. If two writes compete for quota, one therefore
 // commits and the other is retried. Usage is always computed from the deployments, so there are no
 // reservations to clean up.
+// A counter could stay wrong after a restore or a write by an older replica, and a lock could expire during the write.
+// The cost of the sum is up to 0.1 s for each creation by a tenant with a quota.
 type Bounded struct {
 	storage.Interface
 	quotas storage.Interface

@@ -1,5 +1,8 @@
 // Package deployment implements the registry strategies for Infra and EphemeralInfra. The kinds differ
 // in only a few fields and share most of their code.
+//
+// Contracts merge by name, so a command or a second manifest can change one contract without owning the others. The
+// cost is that a contract remains until its last field manager removes it.
 package deployment
 
 import (

@@ -5,4 +5,7 @@
 // a record. A record can contain fields that the lexicon does not define. Those fields are stored
 // in a separate value, called the remainder, so that they are preserved when the record is written
 // again.
+//
+// A record without the field "contracts" is an empty deployment. The project that operates the lexicons' namespace does
+// not require that field, and the server reads that project's records.
 package record
