@@ -24,6 +24,9 @@
 // 128th of that share, but at least 64 KiB and at most 1 MiB. The connection's window is 128 times as large, so an
 // upload that waits never blocks another. A single upload sends one window in each round trip.
 //
+// Neither Go's SSH client nor its HTTP/2 server can resize the window of one stream, so the gateway can only limit how
+// many windows exist. That costs a single distant upload some speed.
+//
 // An HTTP/2 request needs a slot of its connection before it is forwarded, and each slot stands for one SSH window. A
 // connection always gets six slots. It gets more while its slots fit into its share, and the slots of all
 // connections fit into half of what charges may take. A download that has been paused for two seconds does not count

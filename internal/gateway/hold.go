@@ -17,6 +17,9 @@ import (
 //
 // A service can also drop a single request, which looks the same at first. Any answer ends the hold: to one of the
 // probes, or to a trial of a held request.
+//
+// The gateway holds requests because two versions of a service cannot run together. They would share one database
+// and one port, which most Compose files do not allow.
 
 const (
 	// holdTimeout is the longest outage that visitors do not notice.

@@ -47,6 +47,9 @@ func (v Verb) refused() string {
 
 // Refuse returns a status that reports the first refusal, and names all contracts with the same
 // refusal. The second result is false if the status does not need to be written.
+//
+// A message in which only the numbers have changed is not written, because every retry would then cause a write. The
+// message is not published in the record, because the errors of webhooks are private to the workspace.
 func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.EphemeralInfraStatus, changed bool) {
 	status = d.Status
 	if len(refusals) == 0 {

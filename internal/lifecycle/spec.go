@@ -59,6 +59,9 @@ func comparedSpec(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContr
 // upToDate reports whether a ComputeContract still satisfies its contract. If the ComputeContract
 // has no guest yet, it becomes outdated after any edit to the guest's description or to the choice
 // of host. The edited request may find a host even if the old request found none.
+//
+// The architecture and the isolation only choose a host, so the fingerprint includes them and the baseline omits them.
+// An upgrade or a new requirement therefore replaces a guest only if the guest is known not to meet the requirement.
 func upToDate(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
 	now := comparedSpec(d, c, cc)
 	// Compare with the fingerprint of the spec that the controller originally applied. The stored

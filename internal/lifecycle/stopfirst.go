@@ -38,6 +38,7 @@ func (s step) stateWithoutHost(r *result) moveState {
 
 // sharesPorts reports whether the new guest cannot pass its checks because the old guest holds its
 // ports. The guests of the local provider share the network of their machine.
+// This is the only case in which a move ends the old guest first without a user's instruction.
 func (s step) sharesPorts(r *result) bool {
 	old, next := r.current, r.replacement
 	address := func(cc *v1alpha1.ComputeContract) string {

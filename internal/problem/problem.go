@@ -3,6 +3,9 @@
 //
 // What a user has asked for is no problem, and neither is an operation that has not exceeded its
 // usual time. Everything else is, including a reason that this version does not know.
+//
+// Problems are computed instead of stored. A stored list would stay empty when its controller stops, and could not
+// report what the reader fails to read. Only a loss is stored, because its evidence is deleted with the guest.
 package problem
 
 import (

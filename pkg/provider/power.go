@@ -16,6 +16,11 @@ const (
 )
 
 // Power is the power request of a plan. It applies to all guests, and its zero value is the default.
+//
+// A power request is desired state. A restart is a changed token instead of a command, so it survives outages and
+// repeated deliveries. The ledger records a stop or a new boot before the provider sends any signal, and a power-off
+// counts only for the boot in which it happened. A shutdown that the provider has caused therefore cannot end the
+// guest, even after a crash.
 type Power struct {
 	// Stopped is true if the tenant has stopped the guests.
 	Stopped bool `json:"stopped,omitempty"`

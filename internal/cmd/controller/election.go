@@ -25,6 +25,7 @@ var errStuck = errors.New("the controllers did not stop after the lease was lost
 
 // lead calls run() each time this replica is elected, and cancels it before a lease that was not
 // renewed expires. It returns when ctx is canceled, when run() fails, or with errStuck.
+// A replica that loses its lease becomes a standby instead of exiting, because its process also serves the gateway.
 func lead(ctx context.Context, cluster kubernetes.Interface, c *config.LeaderElectionConfiguration, run func(context.Context) error) error {
 	host, err := os.Hostname()
 	if err != nil {

@@ -107,6 +107,9 @@ func priceOf(o *v1alpha1.ComputeOffer) *socialweb.MarketBid_Price {
 
 // Deployment returns the ManagedDeployment for a claimed request. The deployment's identity is
 // derived from the request, so a retry finds the same guest.
+//
+// The workload has one replica. The market orders one guest for each contract, so that each guest has its own award,
+// host key and disk, and can move alone.
 func Deployment(o *v1alpha1.ComputeOffer, requester string, rfp *socialweb.MarketRfp, claim *socialweb.MarketReceipt) *v1alpha1.ManagedDeployment {
 	id := market.BidKey(claim.Rfp.Uri)
 	w := v1alpha1.Workload{Name: workload, Image: imageOf(o, rfp).Source}

@@ -44,6 +44,7 @@ func (s *Observed) lost() Decision {
 
 // syncReceipt updates the receipt to match the guest. The provider's notice takes precedence over
 // the notice in the arguments. A drain or an eviction replaces either notice if it comes first.
+// An eviction is a drain of one guest, so both use the same fields of the receipt.
 func (s *Observed) syncReceipt(endsAt, reason *string, absence *socialweb.MarketReceipt_Absence) Decision {
 	r, d := *s.Receipt.Value, s.Deployment
 	r.EndsAt, r.Reason, r.Absence = endsAt, reason, absence

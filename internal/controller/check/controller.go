@@ -5,6 +5,9 @@
 // A running guest has a monitor, with one goroutine for each check and each route's
 // port. The reconciler starts and stops monitors, and stores their results. A new monitor has no results,
 // so the stored conditions stay as they are until it has some.
+//
+// A failing check must not end a guest, because a new guest would usually fail in the same way, and the old one has the
+// data and the evidence. Because checks use SSH, they need nothing from the host.
 package check
 
 import (

@@ -31,6 +31,9 @@ type receivedReport struct {
 
 // readReport reads a guest's report for the next reconcile. It returns false after a failure.
 // The stored conditions then stay.
+//
+// The report is read only over a connection that already exists, because polling would cost a login for each idle
+// guest. The host does not publish the report, because a receipt is public.
 func (r *Reconciler) readReport(ctx context.Context, k key, uid types.UID, conn Reporter) bool {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()

@@ -30,6 +30,10 @@ const (
 
 // peers is the item for the endpoints of a deployment's guests. The contract's status.attempt has the digest
 // of the list that its guest has received.
+//
+// The list is written over SSH. DNS or a metadata service would require support from every host, and a record would
+// link the guests of a private deployment in public. The cost is that the list does not change while this controller is
+// down.
 type peers []byte
 
 func (p peers) digest() string { return fmt.Sprintf("%x", sha256.Sum256(p)) }

@@ -1,7 +1,8 @@
 // Package notifier reports the problems of the default workspace: it keeps a gauge, sends messages
 // to one URL, and pings another. It reads all objects from the caches of the controllers, so it cannot delay them.
 //
-// The notifier stores whether a delivery fails, and which problems it has reported.
+// The notifier stores whether a delivery fails, and which problems it has reported, so that it can report
+// their end after a restart.
 package notifier
 
 import (

@@ -27,6 +27,9 @@ var hostOutages = map[string]string{
 
 // observeDirectory sets s.HostOutage during an outage of the directory. That cause hides the others,
 // because a host whose PDS fails may only have moved.
+//
+// A request waits during such an outage. If its timeout kept running, every request would fail, and would exclude a
+// host that is not at fault.
 func (r *contractReconciler) observeDirectory(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
 	if r.Directory == nil {
 		return

@@ -1,4 +1,8 @@
 // Package tcpports opens the ports of TCP routes, as far as an installation allows them, and knows the state of each.
+//
+// Such a port belongs to the gateway instead of the host, because the requester's machine is the only address that
+// outlasts a move. The market and the providers therefore need not reserve lasting ports. The cost is that the service
+// does not learn the client's address.
 package tcpports
 
 import (

@@ -7,6 +7,9 @@
 // of that instance, and cloud-init reads the file only when the agent runs it. Every boot therefore
 // still uses the provider's seed, which installs the agent. Because cloud-init tracks finished
 // modules separately for each instance, it does not repeat the modules of either instance.
+//
+// The agent uses the image's own cloud-init, because a copy of its modules would never be complete. Only the agent's
+// runs of cloud-init see the user data.
 package cloudinit
 
 import (

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package openssh passes the agent's SSH connections to the image's own sshd, so that sessions use PAM
-// and follow the system's sshd_config.
+// and follow the system's sshd_config. A copy of PAM in the agent would never be complete.
 //
 // User data must not be able to lock out the requester. The agent therefore serves the requester's
 // connections itself, and the contract's keys can log in as root regardless of sshd_config.

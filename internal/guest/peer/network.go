@@ -3,6 +3,10 @@
 // The caller's agent listens on a loopback address for each target, and forwards each TCP connection over
 // one SSH connection to the target's agent. Both agents authenticate with their host keys. They store
 // their tables, so the connections do not depend on the requester.
+//
+// SSH with host keys adds no secret, port, record or expiry. The alternatives do not fit. WireGuard requires UDP and
+// TUN, which relays, pods and sandboxes lack. The gateway is down whenever the requester's machine is off. The
+// contract's SSH certificates would let one host log in to the guests of another.
 package peer
 
 import (

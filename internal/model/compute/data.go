@@ -94,11 +94,14 @@ func WritesKept(c *v1alpha1.ComputeContract) bool {
 }
 
 // MoveForced reports whether a user has forced the rollback or abort between a guest and its replacement.
+// Like the annotation of StopFirstRequested, this one names a single replacement.
 func MoveForced(old *v1alpha1.ComputeContract, replacement types.UID) bool {
 	return replacement != "" && old.Annotations[v1alpha1.AnnotationForceMove] == string(replacement)
 }
 
 // StopFirstRequested reports whether a user has allowed a move to end its old guest first.
+// The annotation's value is the UID of the new ComputeContract, so neither a manifest nor a record can apply it to a
+// later move.
 func StopFirstRequested(old, replacement *v1alpha1.ComputeContract) bool {
 	return old.Annotations[v1alpha1.AnnotationStopFirst] == string(replacement.UID)
 }

@@ -7,6 +7,9 @@
 // hosting controller is notified and requests a new pod. The provider does not use a StatefulSet,
 // because only a provider call may restart a guest that powered itself off.
 //
+// The guest's system is on the claim, because a container's own file system would lose what the user
+// data has installed. The cost of plain Pods is that a guest whose pod has ended waits for the controller.
+//
 // # Virtual machines
 //
 // If the image is a KubeVirt containerDisk, a VirtualMachineInstance replaces the Pod. The instance
@@ -41,6 +44,9 @@
 // If the anchor is not busy, all requests of earlier calls have finished and the root is reused.
 //
 // Deletion removes the root last, so objects that are created late are also garbage collected.
+//
+// An admission policy that compares tokens could not replace the owner references, because it would
+// read the ledger from a cache, which can be stale.
 //
 // # Kept disks
 //

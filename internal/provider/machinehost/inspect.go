@@ -14,7 +14,8 @@ import (
 // reason. The requester quotes that reason in a message, so the excerpt must fit there too.
 const maxExcerpt = 600
 
-// Inspect implements supervisor.Inspector.
+// Inspect implements supervisor.Inspector. It reports the last console lines of a new guest that does not boot,
+// because the tenant cannot read the host's log.
 func (*Host) Inspect(dir string) supervisor.Report {
 	r := supervisor.Report{PowerCut: machine.PowerWasCut(dir), DiskNotGrown: machine.DiskNotGrown(dir)}
 	if machine.Paused(dir) {

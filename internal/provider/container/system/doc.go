@@ -17,4 +17,7 @@
 //
 // The host's kernel mounts the disk, so the guest never gets the block device. The helper follows no
 // path inside the disk, and e2fsck and resize2fs read it without privileges.
+//
+// The runtime is crun, because it has no daemon and leaves the cgroups to the helper. Each guest gets a full copy of
+// the image, because Docker falls back to its vfs driver on overlayfs.
 package system
