@@ -15,7 +15,8 @@
 // other backups have not reserved.
 //
 // A pause scans only the entries that have changed during the backup, and the [RecentEntries] that had changed last
-// before it. All other entries are compared before and after the pause. If one differs, a second pause scans every entry.
+// before it. All other entries are compared before and after the pause, while the processes run. An entry that is the same
+// both times was also the same during the pause. If one differs, a second pause scans every entry.
 package data
 
 import (
@@ -42,6 +43,7 @@ const (
 	PauseMemory = 128 << 20
 	// RecentEntries is how many of the most recently changed entries a pause scans, in addition to those
 	// that have changed during the backup.
+	// It is a count, because a fixed age would include every file after a restore.
 	RecentEntries = 4096
 )
 

@@ -15,6 +15,8 @@ import (
 // Sizes in bytes.
 const (
 	// ChunkSize is the size of each chunk of a file, except for its last chunk and its zero chunks.
+	// The size is fixed, because databases rewrite pages in place. Content-defined chunks would cost CPU time during
+	// the pause, and save little.
 	ChunkSize = 256 << 10
 	// ZeroChunkSize is the size of the chunk of zeros that represents a hole. Restic uses the same chunk.
 	ZeroChunkSize = 512 << 10

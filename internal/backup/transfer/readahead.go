@@ -12,6 +12,9 @@ const maxFramesAhead = 64
 
 // readAhead passes the frames of a restore to preview as they arrive, and returns a function that yields them in order.
 // Call stop after the operation has ended or the stream was closed.
+//
+// A restore downloads only what the guest has asked for, and the guest asks well ahead of its writes. Predicting its
+// requests would download a whole database in the downtime of a move, although the guest lacks only a few chunks.
 func (s *Session) readAhead(preview func(wire.Frame)) (read func() (wire.Frame, error), stop func()) {
 	type result struct {
 		frame wire.Frame

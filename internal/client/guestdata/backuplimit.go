@@ -12,6 +12,9 @@ import (
 )
 
 // LimitForDisk returns the data.maxSize that suits a guest's disk, or 0 if the host chooses the disk.
+//
+// The plugin writes this limit when a disk grows. The API's default does not follow the disk, because the approval of a
+// contract's backups covers the limit, and because a smaller disk must not lower it.
 func LimitForDisk(size *v1alpha1.ComputeResources) int64 {
 	if size == nil || size.Storage == nil {
 		return 0

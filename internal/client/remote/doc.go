@@ -4,6 +4,9 @@
 // greeting and then speaks HTTP/2 on its standard input and output. It passes ordinary requests to the API with its own
 // credentials, and answers CONNECT with a TCP connection. Plugins of different releases meet here, so the command, the
 // greeting and the headers must stay compatible.
+//
+// A forwarded port would be simpler, but it would be open to other local users, and would require the kubeconfig on the
+// user's computer.
 package remote
 
 // Command is the plugin's subcommand that calls [Serve].

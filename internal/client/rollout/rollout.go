@@ -5,6 +5,9 @@
 //
 // A deploy calls [Rollout.PlanFiles], packs its revision, and calls [Rollout.Run], or [Rollout.Start] for a new guest.
 // [Rollout.Conclude] is its last step.
+//
+// A command or a timer runs each update, and no controller does. The guest judges an update, but only the plugin writes
+// the Secret. A verdict alone therefore never switches the guest to a revision that its Secret does not name.
 package rollout
 
 import (

@@ -18,7 +18,8 @@ import (
 )
 
 // guestSocket lets OpenSSH reach one guest through the command's login to the server. It is a Unix socket in a private
-// directory, so other users cannot connect to it. Windows has such sockets too.
+// directory, so other users cannot connect to it. Windows has such sockets too, but no ControlMaster that
+// could share the login.
 type guestSocket struct {
 	// setting is the ProxyCommand that connects to the socket.
 	setting string

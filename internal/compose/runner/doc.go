@@ -8,6 +8,9 @@
 //  2. Switching replaces the uploads, removes what Compose would leave alone, and lets Compose create the containers.
 //  3. Starting starts the containers in the order of their dependencies, and waits until they work.
 //
+// The runner starts the containers itself, because `docker compose up` would repeat every migration, and would start the
+// services that the user has stopped. The installation supplies the runner, so an upgrade needs neither a new guest nor the host.
+//
 // Only a deploy builds, because only the plugin has the sources. It does so before it stages, and the images become data.
 // A deploy also sends large mounts and imports. They wait in a spool outside the data, and the switch puts them in place.
 //

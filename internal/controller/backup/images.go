@@ -18,6 +18,9 @@ const imageRecordTimeout, imageRecordAttempts = 30 * time.Second, 6
 
 // passImagesOn gives the new guest of a Compose project the pins and the rejected images of the newest backup, unless it has
 // received that backup. A restore then changes only the data.
+//
+// The newest backup is the record of both, because it outlasts the store, and because a backup follows each update,
+// whichever client has made it.
 func (p *pass) passImagesOn(ctx context.Context, chosen choice) (warning string, _ error) {
 	if !strings.Contains(p.c.Spec.Prepare, project.Program) {
 		return "", nil

@@ -71,6 +71,8 @@ type Target struct {
 	// Context is the key of a Context. Such a target is not data, and no revision lists it.
 	Context string `json:"context,omitempty"`
 	// Version begins at 1, and increases when a deploy finds changes, so that those give a new revision.
+	// It is not a hash of the files, because every checkout would then have to contain and read them. The guest's index
+	// has the digest and the times of each file instead, so an unchanged deploy reads no content on either side.
 	Version int `json:"version"`
 }
 
