@@ -20,9 +20,10 @@ const (
 	DefaultExportTimeout = 2 * time.Minute
 	// DefaultReadAttempts is the maximum number of attempts for a read.
 	DefaultReadAttempts = 3
-	// DefaultMaxExportBytes limits the size of an export, and DefaultMaxAnonymousExportBytes that of a client
-	// without credentials, whose account may belong to anybody.
-	DefaultMaxExportBytes, DefaultMaxAnonymousExportBytes = 512 << 20, 64 << 20
+	// DefaultMaxExportBytes limits the size of an export.
+	DefaultMaxExportBytes = 512 << 20
+	// DefaultMaxAnonymousExportBytes applies instead to a client without credentials, whose account may belong to anybody.
+	DefaultMaxAnonymousExportBytes = 64 << 20
 	// maxResponseBytes limits the size of a JSON response. It is enough for one record of 1 MiB in
 	// which every character is escaped.
 	maxResponseBytes = 8 << 20

@@ -10,16 +10,16 @@ import (
 
 // layers returns a project in which each service depends on all services of the layer below it.
 func layers(depth, width int) files {
-	text, below := "services:\n", []string{}
+	lines, below := []string{"services:"}, []string{}
 	for layer := range depth {
 		var names []string
 		for i := range width {
 			names = append(names, fmt.Sprintf("s%d-%d", layer, i))
-			text += fmt.Sprintf("  %s: {image: nginx, depends_on: [%s]}\n", names[i], strings.Join(below, ", "))
+			lines = append(lines, fmt.Sprintf("  %s: {image: nginx, depends_on: [%s]}", names[i], strings.Join(below, ", ")))
 		}
 		below = names
 	}
-	return files{"compose.yaml": text}
+	return files{"compose.yaml": strings.Join(lines, "\n")}
 }
 
 func TestInputBeyondALimitIsRefused(t *testing.T) {

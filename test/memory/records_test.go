@@ -39,6 +39,6 @@ func costlyRecords() []costlyRecord {
 		{"escaped characters", "notes", strings.Repeat("\x01", 160_000), true},
 		{"invalid contracts", "contracts", repeat(object{"a": 0}, 9_900), false},
 		{"invalid ports", "contracts", contracts(1, "ports", repeat(0, 119_000)), false},
-		{"too many objects", "notes", []any{repeat(object{}, 100_000), repeat(object{}, 100_000), repeat(object{}, 100_000)}, false},
+		{"too many objects", "notes", repeat(object{}, 100_000), false},
 	}
 }

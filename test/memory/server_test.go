@@ -48,7 +48,7 @@ type server struct {
 func (s *server) command(args ...string) *exec.Cmd {
 	root, err := testkubectl.ModuleRoot()
 	require.NoError(s, err)
-	cmd := exec.Command(filepath.Join(root, "bin", "infra-apiserver"), args...) //nolint:noctx // stop ends the process
+	cmd := exec.Command(filepath.Join(root, "bin", "infra-apiserver"), args...) // stop ends the process
 	// The environment has none of the Makefile's settings for the garbage collector.
 	cmd.Env = []string{"HOME=" + s.home, "PATH=" + filepath.Join(root, "bin") + ":" + os.Getenv("PATH")}
 	return cmd

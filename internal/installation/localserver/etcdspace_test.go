@@ -62,7 +62,8 @@ func startSmallEtcd(t *testing.T, dir string) (*Etcd, *clientv3.Client) {
 	e, err := startEtcd(t.Context(), dir, testQuota)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, e.Close()) })
-	return e, e.Client()
+	client := e.Client()
+	return e, client
 }
 
 func TestEtcdDeletesHistoryBeforeItsQuota(t *testing.T) {

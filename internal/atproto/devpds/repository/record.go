@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/bluesky-social/indigo/atproto/atdata"
 	"github.com/ipfs/go-cid"
 	cbor "github.com/ipfs/go-ipld-cbor"
 	"github.com/multiformats/go-multihash"
-
-	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
 // JSON returns the value of one of the snapshot's records as JSON.
@@ -18,9 +17,9 @@ func (s *Snapshot) JSON(r Record) (json.RawMessage, error) { return r.json.value
 
 // Encode returns a record's DRISL (deterministic DAG-CBOR) bytes and their CID.
 func Encode(value map[string]any) ([]byte, cid.Cid, error) {
-	data, err := recordcid.Encode(value)
+	data, err := atdata.MarshalCBOR(value)
 	if err != nil {
-		return nil, cid.Undef, err
+		return nil, cid.Undef, fmt.Errorf("encode record: %w", err)
 	}
 	c, err := hashBlock(data)
 	return data, c, err
