@@ -42,7 +42,7 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 		shadowed := d.Kind != view.Infras && infras[d.Name]
 		whole := Subject{Object: d.Arg(), Kind: d.Kind.Name, Name: d.Name}
 		losses := w.ofLosses(d, shadowed, now)
-		problems = append(problems, found(whole.ofDeployment(d, shadowed, now))...)
+		problems = append(problems, found(w.withUsableRemedy(d, whole.ofDeployment(d, shadowed, now)))...)
 		problems = slices.Concat(problems, w.ofRoutes(d, whole), found(w.ofTCPRoutes(d, whole)))
 		problems = slices.Concat(problems, losses, ofShrunkenData(d, now), w.ofCertificates(d, whole, now))
 		for _, v := range d.Guests(w.Contracts) {
@@ -59,6 +59,21 @@ func (w *Workspace) ofGuests(now time.Time) (problems []Problem) {
 		}
 	}
 	return problems
+}
+
+// withUsableRemedy removes the advice to republish an invalid record if that cannot work. The problem may be nil.
+func (w *Workspace) withUsableRemedy(d *view.Deployment, p *Problem) *Problem {
+	invalid := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionRecordValid)
+	if p == nil || invalid == nil || p.Reason != invalid.Reason || d.Spec.Record == nil {
+		return p
+	}
+	switch i := slices.IndexFunc(w.Repos, func(r v1alpha1.AtprotoRepo) bool { return r.Name == d.Spec.Record.RepoRef.Name }); {
+	case i >= 0 && w.Repos[i].Status.Access == v1alpha1.AccessRead:
+		p.Remedy, p.Command = "Ask the account's owner to correct the record", nil
+	case len(d.Spec.Contracts) == 0:
+		p.Remedy, p.Command = "Correct the record, which `kubectl infra record` shows", nil
+	}
+	return p
 }
 
 // ofDeployment returns the problem of a deployment's own conditions, or nil.

@@ -258,3 +258,15 @@ func TestRestartThatHasNotBegunIsNoSlowStart(t *testing.T) {
 		require.Equal(t, v1alpha1.ReasonRepoUnavailable, only(t, w, now).Reason, name)
 	}
 }
+
+func TestInvalidRecordIsRepublishedOnlyIfThatCanWork(t *testing.T) {
+	w, infra, _ := runningGuest()
+	w.Repos = []v1alpha1.AtprotoRepo{{ObjectMeta: metav1.ObjectMeta{Name: "bob"}}}
+	infra.Spec.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: "bob"}}
+	infra.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionRecordValid, Status: metav1.ConditionFalse, Reason: "InvalidRecord"}}
+	require.Contains(t, only(t, w, now).Command, "--republish")
+	infra.Spec.Contracts = nil
+	require.Empty(t, only(t, w, now).Command)
+	w.Repos[0].Status.Access = v1alpha1.AccessRead
+	require.Contains(t, only(t, w, now).Remedy, "owner")
+}

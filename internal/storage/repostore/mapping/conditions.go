@@ -58,7 +58,7 @@ func invalidCondition(cid string, fault *InvalidRecordError) metav1.Condition {
 	return metav1.Condition{
 		Type: ConditionRecordValid, Status: metav1.ConditionFalse, Reason: "InvalidRecord",
 		Message: fmt.Sprintf("record %s is not valid: %s. The object keeps its last valid declaration, if any. Correct the record in its repository, "+
-			"or write that declaration back with `kubectl infra resume NAME --republish`", cid, fault),
+			"or ask its owner to. If the account is yours and the object has contracts, `kubectl infra resume NAME --republish` writes them back", cid, fault),
 	}
 }
 
