@@ -2,6 +2,7 @@ package kubectlinfra
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
+	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/internal/util/textfile"
 	"socialweb.computer/infra-apiserver/internal/util/units"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -115,8 +117,11 @@ func readScript(flag, name, expected string) (string, error) {
 		return "", nil
 	}
 	data, err := textfile.Read(name)
+	if errors.Is(err, textfile.ErrTooLarge) || len(data) > model.MaxScriptBytes {
+		return "", fmt.Errorf("%s %q is larger than %d KiB: specify %s that downloads large files instead of containing them", flag, name, model.MaxScriptBytes>>10, expected)
+	}
 	if err != nil {
-		return "", fmt.Errorf("%s: %w: specify a readable file with %s", flag, err, expected)
+		return "", fmt.Errorf("%s: %w: specify a readable file", flag, err)
 	}
 	if !utf8.Valid(data) {
 		return "", fmt.Errorf("%s %q is not UTF-8 text: specify %s, saved as UTF-8", flag, name, expected)

@@ -1,5 +1,7 @@
 package validation
 
+import "socialweb.computer/infra-apiserver/internal/model"
+
 // These limits apply to the declaration and match the lexicons. String lengths are in bytes of
 // UTF-8.
 const (
@@ -18,7 +20,7 @@ const (
 	// MaxSSHKey is the maximum length of one key. A 16384-bit RSA key needs 2800 bytes.
 	MaxSSHKey = 8192
 	// MaxUserDataBytes limits userData.
-	MaxUserDataBytes = 65536
+	MaxUserDataBytes = model.MaxScriptBytes
 	// MaxComputeKind limits computeKind.
 	MaxComputeKind = 64
 	// MaxPolicy is the maximum length of policy.
