@@ -87,15 +87,24 @@ func prepareMetaForUpdate(obj, old runtime.Object, specChanged bool) {
 	}
 }
 
-// validateMetaUpdate refuses to move an object to another workspace.
-func validateMetaUpdate(obj, old runtime.Object) field.ErrorList {
-	now := mustMeta(obj).GetAnnotations()[workspaces.Annotation]
-	before := mustMeta(old).GetAnnotations()[workspaces.Annotation]
-	if now == before {
-		return nil
+// MaxEntries limits each list and map in the metadata and the spec. No field of a spec allows more.
+const MaxEntries = 1024
+
+// validateMetaUpdate refuses to move an object to another workspace. It also refuses a patch that makes
+// the metadata too large for a request.
+func validateMetaUpdate(obj, old runtime.Object) (errs field.ErrorList) {
+	m, o, path := mustMeta(obj), mustMeta(old), field.NewPath("metadata")
+	limit := func(name string, now, before int) {
+		if now > max(MaxEntries, before) {
+			errs = append(errs, field.TooMany(path.Child(name), now, MaxEntries))
+		}
 	}
-	at := field.NewPath("metadata", "annotations").Key(workspaces.Annotation)
-	return field.ErrorList{field.Invalid(at, now, "is immutable")}
+	limit("labels", len(m.GetLabels()), len(o.GetLabels()))
+	limit("annotations", len(m.GetAnnotations()), len(o.GetAnnotations()))
+	if now := m.GetAnnotations()[workspaces.Annotation]; now != o.GetAnnotations()[workspaces.Annotation] {
+		errs = append(errs, field.Invalid(path.Child("annotations").Key(workspaces.Annotation), now, "is immutable"))
+	}
+	return errs
 }
 
 func setCluster(m metav1.Object, ws string) {

@@ -42,6 +42,8 @@ func TestLongListsAreRefusedBeforeTheyAreProcessed(t *testing.T) {
 	invalid := e.do(t, request{method: http.MethodPost, path: infras, body: `{` + head + `"metadata":{"name":"x","labels":{` + list(1000, `"l %d":""`) + `}}}`})
 	require.Len(t, invalid.failure.Details.Causes, 100)
 	e.must(t, request{method: http.MethodPatch, path: infras + "/web", kind: mergePatch, body: `{"metadata":{"labels":{` + list(1024, `"l%d":""`) + `}}}`})
+	oneMore := e.do(t, request{method: http.MethodPatch, path: infras + "/web", kind: mergePatch, body: `{"metadata":{"labels":{"last":""}}}`})
+	require.Contains(t, oneMore.failure.Message, "metadata.labels: Too many: 1025")
 }
 
 func TestDeletingACollectionSaysWhenItRunsOutOfTime(t *testing.T) {

@@ -85,7 +85,9 @@ func peakWithStagedInfras(b *testing.B) uint64 {
 			}
 		}
 	}
-	return s.memory().VmHWM
+	used := s.memory()
+	b.Logf("At the end, %d MiB are anonymous and %d MiB belong to files", used.RssAnon>>20, used.RssFile>>20)
+	return used.VmHWM
 }
 
 func afterWritesAndRestart(b *testing.B) uint64 {
