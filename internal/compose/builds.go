@@ -265,10 +265,8 @@ func (p *Project) warnOfDevelopment(c *types.ServiceConfig) {
 			continue
 		}
 		remedy := "remove the mount"
-		if files := p.model.ComposeFiles; len(files) > 1 {
-			if content, _ := os.ReadFile(files[len(files)-1]); bytes.Contains(content, []byte(v.Target)) {
-				remedy = fmt.Sprintf("the mount comes from %s, so leave that file out with -f %s", filepath.Base(files[len(files)-1]), filepath.Base(files[0]))
-			}
+		if last := p.files[len(p.files)-1]; len(p.files) > 1 && bytes.Contains(last.Content, []byte(v.Target)) {
+			remedy = fmt.Sprintf("the mount comes from %s, so leave that file out with -f %s", filepath.Base(last.Filename), filepath.Base(p.files[0].Filename))
 		}
 		p.warnf("the service %s builds %s and also mounts it, which is a setup for development: the mount hides the image's files, "+
 			"and no update replaces it once the service has written to it; %s", c.Name, v.Source, remedy)

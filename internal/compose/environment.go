@@ -54,18 +54,12 @@ func (o *Options) windowsVariables() []string {
 // withDotEnv is like cli.WithDotEnv, but also reads UTF-16.
 func withDotEnv(o *cli.ProjectOptions) error {
 	variables := types.Mapping{}
-	lookup := func(name string) (string, bool) {
-		if value, found := o.Environment[name]; found {
-			return value, true
-		}
-		return variables.Resolve(name)
-	}
 	for _, name := range o.EnvFiles {
 		content, err := textfile.Read(name)
 		if err != nil {
 			return fmt.Errorf("%w; correct the file, or name another with --env-file", err)
 		}
-		if err := parseEnvFile(bytes.NewReader(content), name, variables, lookup); err != nil {
+		if err := parseEnvFile(bytes.NewReader(content), name, variables, o.Environment.Resolve); err != nil {
 			return err
 		}
 	}

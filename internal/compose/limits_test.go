@@ -40,12 +40,28 @@ func TestInputBeyondALimitIsRefused(t *testing.T) {
 		"dependencies":      {layers(30, 2), "depends_on forms more than 200000 chains"},
 		"included file":     {files{"compose.yaml": "include: [a/b.yaml]", "a/b.yaml": "include: [{path: [c.yaml]}]", "a/c.yaml": layers(30, 2)["compose.yaml"]}, "chains"},
 		"extended file":     {files{"compose.yaml": oneService("extends: {file: a, service: web}")["compose.yaml"], "a": service + huge}, "larger than the limit"},
+		"included .env":     {files{"compose.yaml": "include: [a/b.yaml]", "a/b.yaml": service, "a/.env": doubling}, "expand to more than 16 MiB"},
+		"included env_file": {files{"compose.yaml": "include: [{path: a/b.yaml, env_file: c}]", "a/b.yaml": service, "c": huge}, "larger than the limit"},
+		"label_file":        {files{"compose.yaml": oneService("label_file: a")["compose.yaml"], "a": doubling}, "expand to more than 16 MiB"},
 		"cycle":             {oneService("depends_on: [web]"), "cycle"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := load(t, c.project, Options{})
 			require.ErrorContains(t, err, c.want)
 		})
+	}
+}
+
+func TestLimitsApplyToAPipe(t *testing.T) {
+	service := oneService("")["compose.yaml"]
+	for want, content := range map[string]string{
+		"larger than the limit of 4 MiB": service + strings.Repeat("#", 5<<20),
+		"values are nested":              service + "x-a: " + strings.Repeat("[", 200) + strings.Repeat("]", 200),
+		"more than 200000 chains":        layers(17, 2)["compose.yaml"],
+	} {
+		pipeToStdin(t, content)
+		_, err := load(t, files{"README": ""}, Options{Files: []string{"-"}})
+		require.ErrorContains(t, err, want)
 	}
 }
 

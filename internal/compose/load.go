@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -71,6 +70,7 @@ type Project struct {
 	baseImages  []string
 	contexts    map[string]*buildContext
 	expanded    expansion
+	files       []types.ConfigFile
 	// source names the Compose files in messages.
 	source string
 	// services contains the services of the active profiles.
@@ -182,30 +182,29 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 	steps := []cli.ProjectOptionsFn{cli.WithEnv(o.windowsVariables())} // This reads .env without PWD, so its warnings do not count.
 	logrus.StandardLogger().ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warningHook{p}}})
 
-	steps = append(steps, o.findFiles()...)
-	steps = append(steps, cli.WithDefaultProfiles(o.Profiles...), cli.WithName(loader.NormalizeProjectName(o.Name)),
-		cli.WithResolvedPaths(false), cli.WithLoadOptions(p.configureLoader))
-	options, err := cli.NewProjectOptions(o.Files, steps...)
+	options, err := cli.NewProjectOptions(o.Files, append(steps, o.findFiles()...)...)
 	if err != nil {
 		return withRemedy(err)
 	}
 	if len(options.ConfigPaths) == 0 {
 		return ErrNoFile
 	}
-	var names []string
-	for _, file := range options.ConfigPaths {
-		if _, err := os.Stat(file); file != "-" && errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s does not exist: check the name after -f", file)
+	if p.files == nil { // A pipe can be read only once.
+		if p.files, err = readFiles(options.ConfigPaths); err != nil {
+			return err
 		}
-		names = append(names, filepath.Base(file))
+	}
+	var names []string
+	for _, file := range p.files {
+		names = append(names, filepath.Base(file.Filename))
 	}
 	p.source, p.expanded = strings.Join(names, ", "), 0
-	if err := checkLimits(options.ConfigPaths); err != nil {
+	if err := checkLimits(p.files, options.Environment); err != nil {
 		return err
 	}
 	_, inEnvironment := options.Environment[consts.ComposeProfiles]
 	p.choseProfiles = len(o.Profiles) > 0 || inEnvironment
-	if p.model, err = options.LoadProject(ctx); err != nil || p.expanded.err() != nil {
+	if p.model, err = p.loadModel(ctx, o, options); err != nil || p.expanded.err() != nil {
 		return cmp.Or(p.expanded.err(), withRemedy(err))
 	}
 	p.profiles = sets.List(sets.New(p.model.Profiles...).Delete(""))
@@ -214,9 +213,7 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 
 func (p *Project) configureLoader(o *loader.Options) {
 	o.SkipResolveEnvironment, o.SkipResolveLabels = true, true // resolveFiles does that.
-	if o.Interpolate == nil {                                  // compose-go also calls this function before it reads the files.
-		return
-	}
+	o.ResolvePaths = false
 	substitute := o.Interpolate.Substitute // An included file has its own LookupValue, but inherits this function.
 	o.Interpolate.Substitute = func(text string, lookup template.Mapping) (string, error) {
 		if p.expanded.add(text); p.expanded.err() != nil {
@@ -267,6 +264,9 @@ func (p *Project) resolveFiles(s types.ServiceConfig) (types.ServiceConfig, erro
 	}
 	for i := range s.LabelFiles {
 		s.LabelFiles[i] = p.localPath(s.LabelFiles[i])
+	}
+	if err := checkEnvFiles(s.LabelFiles, nil); err != nil {
+		return s, err
 	}
 	one, err := types.Project{Services: types.Services{s.Name: s}, Environment: p.model.Environment}.WithServicesEnvironmentResolved(true)
 	if err == nil {
