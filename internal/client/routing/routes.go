@@ -113,10 +113,7 @@ func (t *RouteTable) Find(ctx context.Context, r client.Reference) (*client.Depl
 
 // Describe returns the URL and the problems of a deployment's route.
 func (t *RouteTable) Describe(d *client.Deployment, r v1alpha1.Route) Route {
-	out := Route{Route: r, Deployment: d, Guest: d.GuestName(r.Contract, t.isShadowed(d)), URL: "https://" + r.Host + "/"}
-	if port, local := localGateway(d); local && strings.HasSuffix("."+r.Host, ".localhost") {
-		out.URL = "http://" + r.Host + port + "/"
-	}
+	out := Route{Route: r, Deployment: d, Guest: d.GuestName(r.Contract, t.isShadowed(d)), URL: Origin(d, r.Host) + "/"}
 	add := func(format string, args ...any) { out.Problems = append(out.Problems, fmt.Sprintf(format, args...)) }
 	if err := CheckGateway(d); err != nil {
 		add("%v", err)
@@ -183,6 +180,14 @@ func (t *RouteTable) Advice() string {
 // localGateway reports whether the gateway serves names below localhost. The port includes its colon.
 func localGateway(d *client.Deployment) (port string, ok bool) {
 	return strings.CutPrefix(d.Status.GatewayURL, "http://*.localhost")
+}
+
+// Origin returns the URL at which the gateway serves a host of a deployment, without a path.
+func Origin(d *client.Deployment, host string) string {
+	if port, local := localGateway(d); local && strings.HasSuffix("."+host, ".localhost") {
+		return "http://" + host + port
+	}
+	return "https://" + host
 }
 
 // DefaultHost returns the host of a route whose user has chosen none.

@@ -99,7 +99,7 @@ func (r *deployRun) hostNetworkPorts(d *client.Deployment) (numbers []int32) {
 func projectPortAddresses(d *client.Deployment, number int32) (addresses []string) {
 	for _, route := range d.Spec.Routes {
 		if route.Contract == client.GuestContract && route.Port == number {
-			addresses = append(addresses, "https://"+route.Host)
+			addresses = append(addresses, routing.Origin(d, route.Host))
 		}
 	}
 	for _, route := range d.Spec.TCPRoutes {

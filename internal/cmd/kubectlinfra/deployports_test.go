@@ -25,3 +25,18 @@ func TestDeployPrintsThePortsOfTheHostNetwork(t *testing.T) {
 	r.printPorts(d)
 	require.Equal(t, "Port 3000 of web: https://git.example.net\nPort 22000: tcp://*:2222, public\n", out.String())
 }
+
+func TestDeployPrintsTheAddressAtALocalGateway(t *testing.T) {
+	d := view.AsDeployment(&v1alpha1.Infra{
+		Spec: v1alpha1.InfraSpec{
+			Contracts: []v1alpha1.Contract{{Name: client.GuestContract}},
+			Routes:    []v1alpha1.Route{{Host: "blog.localhost", Contract: client.GuestContract, Port: 80}},
+		},
+		Status: v1alpha1.InfraStatus{GatewayURL: "http://*.localhost:8080"},
+	})
+	var out strings.Builder
+	r := &deployRun{deployOptions: &deployOptions{}, project: &compose.Project{Ports: []compose.Port{{Service: "web", Number: 80}}}}
+	r.Out = &out
+	r.printPorts(d)
+	require.Equal(t, "Port 80 of web: http://blog.localhost:8080\n", out.String())
+}
