@@ -27,6 +27,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/format"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer/wire"
 	"socialweb.computer/infra-apiserver/internal/compose"
+	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -102,11 +103,18 @@ func decoders(t *testing.T) map[string]decoder {
 		"Jetstream": {inputs: json.in(`{"commit":{"record":`, "}}"), decode: fromStream(func(s events.Stream) (source, error) {
 			return events.NewJetstream(events.JetstreamOptions{Stream: s})
 		})},
-		"directory of a backup": {inputs: json.in(`{"nodes":`, "}"), decode: func(_ *testing.T, b []byte) { _, _ = format.DecodeTree(b) }},
-		"message of a backup":   {inputs: jsonValues(small).in(`{"outsideLinks":`, "}").each(frameOf(t)), decode: frame, unpacks: small},
-		"user data":             {inputs: yamlValues(64<<10).in("#cloud-config\nruncmd: ", ""), decode: inspect, unpacks: 1 << 20},
-		"compressed user data":  {inputs: bombs(t, 64<<10), decode: inspect, unpacks: 1 << 20},
-		"archive of a project":  {inputs: bombs(t, small), decode: func(_ *testing.T, b []byte) { _, _ = compose.Open(b) }, unpacks: 16 << 20},
+		"OAuth metadata":    {inputs: jsonValues(60_000).in(`{"scopes_supported":`, "}"), decode: fromAuthorizationServer},
+		"status of a guest": {inputs: json.in(`{"unsupported":`, "}"), decode: fromGuest(func(ctx context.Context, c *guestclient.Client) { _, _ = c.Status(ctx) })},
+		"check of a project": {inputs: jsonValues(60_000).in(`{"findings":`, "}"), decode: fromGuest(func(ctx context.Context, c *guestclient.Client) {
+			_, _, _ = c.CheckProject(ctx)
+		})},
+		"settings of a guest":         {inputs: json.in(`{"failures":`, "}"), decode: fromGuest(func(ctx context.Context, c *guestclient.Client) { _, _ = c.Settings(ctx) })},
+		"unsaved mounts of a project": {inputs: json, decode: fromGuest(func(ctx context.Context, c *guestclient.Client) { _, _ = c.UnsavedMounts(ctx, nil) })},
+		"directory of a backup":       {inputs: json.in(`{"nodes":`, "}"), decode: func(_ *testing.T, b []byte) { _, _ = format.DecodeTree(b) }},
+		"message of a backup":         {inputs: jsonValues(small).in(`{"outsideLinks":`, "}").each(frameOf(t)), decode: frame, unpacks: small},
+		"user data":                   {inputs: yamlValues(64<<10).in("#cloud-config\nruncmd: ", ""), decode: inspect, unpacks: 1 << 20},
+		"compressed user data":        {inputs: bombs(t, 64<<10), decode: inspect, unpacks: 1 << 20},
+		"archive of a project":        {inputs: bombs(t, small), decode: func(_ *testing.T, b []byte) { _, _ = compose.Open(b) }, unpacks: 16 << 20},
 	}
 }
 

@@ -48,7 +48,7 @@ func (c *Client) CheckProject(ctx context.Context) (code int, report *projectrep
 		return 0, nil, err
 	}
 	text := bytes.TrimSpace(output.Bytes())
-	if json.Unmarshal(text[bytes.LastIndexByte(text, '\n')+1:], &report) != nil {
+	if decodeObjects(text[bytes.LastIndexByte(text, '\n')+1:], &report) != nil {
 		report = nil
 	}
 	return code, report, nil

@@ -19,9 +19,13 @@ func (c *Client) Update(ctx context.Context, u guest.Update) (guest.Settings, er
 
 // update uploads no program, because only the running agent can apply the settings.
 func (c *Client) update(ctx context.Context, u *guest.Update) (s guest.Settings, _ error) {
+	var reply json.RawMessage
 	in, err := json.Marshal(u)
 	if err == nil {
-		err = c.queryProgram(ctx, ownAgent, "--update", in, &s)
+		err = c.queryProgram(ctx, ownAgent, "--update", in, &reply)
+	}
+	if err == nil {
+		err = decodeObjects(reply, &s)
 	}
 	if errors.Is(err, ErrRefused) {
 		err = cmp.Or(c.CheckAgent(ctx), err)
