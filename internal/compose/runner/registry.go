@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	surveyFile     = "runner/registries.json"
+	surveyFile = "runner/registries.json"
+	// surveyInterval is how often the guest asks the registries whether its images have moved or were deleted.
 	surveyInterval = 24 * time.Hour
 	// surveyTimeout limits all requests of a survey together, because a move waits for it.
 	surveyTimeout = 30 * time.Second

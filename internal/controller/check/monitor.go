@@ -20,6 +20,7 @@ import (
 )
 
 const (
+	// These defaults apply to a check that omits the fields. The port of each route is also checked every defaultPeriodSeconds.
 	defaultPeriodSeconds, defaultFailureThreshold = 30, 3
 	// portFailureThreshold gives the service behind a route two minutes to start or restart.
 	portFailureThreshold = 5

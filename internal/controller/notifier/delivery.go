@@ -14,6 +14,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
+// A failed delivery is repeated after minRetry. The delay doubles with each further failure, up to maxRetry.
 const minRetry, maxRetry = 15 * time.Second, 5 * time.Minute
 
 // delivery tracks the requests to one receiver.

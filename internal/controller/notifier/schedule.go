@@ -18,7 +18,8 @@ const (
 	// endDelay is how long a subject must at least be well for its problem to have ended. It bridges the gaps between retries.
 	endDelay = 2 * time.Minute
 	// batchInterval is the shortest time between two messages, unless the second is urgent.
-	batchInterval    = time.Minute
+	batchInterval = time.Minute
+	// reminderInterval is how often a problem that continues is reported again.
 	reminderInterval = 24 * time.Hour
 )
 

@@ -23,7 +23,8 @@ import (
 const eventObtaining, eventFailed = "cert_obtaining", "cert_failed"
 
 const (
-	// These durations are multiples of Config.Tick. A visitor proves that the name leads here, which shortens the backoff.
+	// These durations are multiples of Config.Tick. A failed request for a certificate is repeated within maxBackoff, or
+	// after limitBackoff if it has met a rate limit. A visitor proves that the name leads here, which shortens the backoff.
 	maxBackoff, visitedBackoff, limitBackoff = 30, 3, 90
 
 	attemptTimeout = 90 * time.Second

@@ -123,6 +123,7 @@ func (r *SSHREST) sign(ctx context.Context, out *v1alpha1.SSHCertificateRequest,
 		who = u.GetName()
 	}
 	now := r.clock.Now()
+	// The certificate has no start time, so that a login works however far the guest's clock is behind.
 	cert := &ssh.Certificate{
 		Key: key, CertType: ssh.UserCert, KeyId: who, ValidPrincipals: []string{principal(c.Status.Attempt)}, Serial: serial(),
 		ValidBefore: uint64(now.Add(sshCertLifetime).Unix()),
