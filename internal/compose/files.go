@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -41,22 +40,17 @@ func readFiles(names []string) ([]types.ConfigFile, error) {
 }
 
 // loadModel is like cli.ProjectOptions.LoadProject, which would read the files itself and without a limit.
-func (p *Project) loadModel(ctx context.Context, o Options, options *cli.ProjectOptions) (*types.Project, error) {
-	dir, err := options.GetWorkingDir()
-	if err != nil {
-		return nil, err
-	}
-	details := types.ConfigDetails{ConfigFiles: p.files, WorkingDir: dir, Environment: options.Environment}
+func (p *Project) loadModel(ctx context.Context, o Options, details types.ConfigDetails) (*types.Project, error) {
 	return loader.LoadWithContext(ctx, details, p.configureLoader, func(l *loader.Options) {
 		if l.Profiles = o.Profiles; len(o.Profiles) == 0 {
-			for profile := range strings.SplitSeq(options.Environment[consts.ComposeProfiles], ",") {
+			for profile := range strings.SplitSeq(details.Environment[consts.ComposeProfiles], ",") {
 				l.Profiles = append(l.Profiles, strings.TrimSpace(profile))
 			}
 		}
-		if name := cmp.Or(loader.NormalizeProjectName(o.Name), options.Environment[consts.ComposeProjectName]); name != "" {
+		if name := cmp.Or(loader.NormalizeProjectName(o.Name), details.Environment[consts.ComposeProjectName]); name != "" {
 			l.SetProjectName(name, true)
-		} else if !slices.ContainsFunc(p.files, declaresName) {
-			l.SetProjectName(loader.NormalizeProjectName(filepath.Base(dir)), false)
+		} else if !slices.ContainsFunc(details.ConfigFiles, declaresName) {
+			l.SetProjectName(loader.NormalizeProjectName(filepath.Base(details.WorkingDir)), false)
 		}
 	})
 }

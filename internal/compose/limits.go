@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -70,44 +71,38 @@ func readRegular(name string) ([]byte, error) {
 	return nil, nil
 }
 
+// limitCheck visits the Compose files of a project, and the files that they refer to.
+type limitCheck struct {
+	environment  types.Mapping
+	expanded     expansion
+	visited      sets.Set[string]
+	dependencies map[string][]string
+}
+
 // checkLimits checks the size, the nesting and the dependencies of Compose files, and of the files that they include
 // or extend. It leaves all other errors to compose-go.
-func checkLimits(files []types.ConfigFile, environment types.Mapping) error {
-	dependencies, seen := map[string][]string{}, sets.New[string]()
-	files = slices.Clone(files)
-	for i := 0; i < len(files); i++ {
-		referenced, err := checkFile(files[i], environment, dependencies)
-		if err != nil {
+func checkLimits(project types.ConfigDetails) error {
+	c := &limitCheck{environment: project.Environment, visited: sets.New[string](), dependencies: map[string][]string{}}
+	for _, file := range project.ConfigFiles {
+		if err := c.checkFile(file, project.WorkingDir); err != nil {
 			return err
-		}
-		for _, name := range referenced {
-			if seen.Has(name) {
-				continue
-			}
-			seen.Insert(name)
-			content, err := readRegular(name)
-			if err != nil {
-				return fmt.Errorf("%w; check that it is a Compose file", err)
-			}
-			files = append(files, types.ConfigFile{Filename: name, Content: content})
 		}
 	}
 	counted, total := map[string]int{}, 0
-	for _, service := range slices.Sorted(maps.Keys(dependencies)) {
-		if total += countPaths(service, dependencies, counted); total > maxDependencyPaths {
+	for _, service := range slices.Sorted(maps.Keys(c.dependencies)) {
+		if total += countPaths(service, c.dependencies, counted); total > maxDependencyPaths {
 			return fmt.Errorf("depends_on forms more than %d chains of services: remove the dependencies that a service already has through another one", maxDependencyPaths)
 		}
 	}
 	return nil
 }
 
-// checkFile checks one file, and adds the dependencies of its services to a map. It returns the files that it refers to.
-func checkFile(source types.ConfigFile, environment types.Mapping, dependencies map[string][]string) (referenced []string, _ error) {
-	dir := filepath.Dir(source.Filename)
+// checkFile checks a file whose paths are relative to dir, and records the dependencies of its services.
+func (c *limitCheck) checkFile(source types.ConfigFile, dir string) error {
 	var document yaml.Node
 	for decoder := yaml.NewDecoder(bytes.NewReader(source.Content)); decoder.Decode(&document) == nil; {
 		if line := tooDeep(&document, 0); line > 0 {
-			return nil, fmt.Errorf("line %d of %s: values are nested more than %d levels deep: check the brackets", line, filepath.Base(source.Filename), maxNesting)
+			return fmt.Errorf("line %d of %s: values are nested more than %d levels deep: check the brackets", line, filepath.Base(source.Filename), maxNesting)
 		}
 		var file struct {
 			Include  []any
@@ -117,45 +112,72 @@ func checkFile(source types.ConfigFile, environment types.Mapping, dependencies 
 			}
 		}
 		_ = document.Decode(&file) // compose-go reports the errors.
-		for _, included := range file.Include {
-			paths, envFiles := includedFiles(dir, included)
-			if err := checkEnvFiles(envFiles, environment); err != nil {
-				return nil, err
-			}
-			referenced = append(referenced, paths...)
-		}
 		for service, s := range file.Services {
-			dependencies[service] = sets.List(sets.New(dependencies[service]...).Insert(namesIn(s.DependsOn)...))
+			c.dependencies[service] = sets.List(sets.New(c.dependencies[service]...).Insert(namesIn(s.DependsOn)...))
 			extends, _ := s.Extends.(map[string]any)
-			referenced = append(referenced, pathsIn(dir, extends["file"])...)
+			for _, name := range c.pathsIn(dir, extends["file"]) {
+				if err := c.checkReferenced(name, filepath.Dir(name)); err != nil {
+					return err
+				}
+			}
+		}
+		for _, item := range file.Include {
+			if err := c.checkIncluded(item, dir); err != nil {
+				return err
+			}
 		}
 	}
-	return referenced, nil
+	return nil
 }
 
-// includedFiles returns the Compose files and the environment files of an item of include.
-func includedFiles(dir string, item any) (paths, envFiles []string) {
+// checkIncluded checks the Compose files and the environment files of an item of include.
+func (c *limitCheck) checkIncluded(item any, dir string) error {
 	long, isLong := item.(map[string]any)
 	if isLong {
 		item = long["path"]
 	}
-	paths, envFiles = pathsIn(dir, item), pathsIn(dir, long["env_file"])
-	switch projectDir := pathsIn(dir, long["project_directory"]); {
-	case len(envFiles) > 0 || len(paths) == 0:
-		return paths, envFiles
-	case len(projectDir) > 0:
-		return paths, pathsIn(projectDir[0], ".env")
-	default:
-		return paths, pathsIn(filepath.Dir(paths[0]), ".env")
+	paths, envFiles := c.pathsIn(dir, item), c.pathsIn(dir, long["env_file"])
+	if len(paths) == 0 {
+		return nil
 	}
+	projectDir := filepath.Dir(paths[0])
+	if given := c.pathsIn(dir, long["project_directory"]); len(given) > 0 {
+		projectDir = given[0]
+	}
+	if len(envFiles) == 0 {
+		envFiles = []string{filepath.Join(projectDir, ".env")}
+	}
+	for _, name := range paths {
+		if err := c.checkReferenced(name, projectDir); err != nil {
+			return err
+		}
+	}
+	return checkEnvFiles(envFiles, c.environment)
 }
 
-// pathsIn is like namesIn for paths that may be relative to a directory.
-func pathsIn(dir string, value any) []string {
-	paths := namesIn(value)
-	for i, name := range paths {
-		if !filepath.IsAbs(name) {
-			paths[i] = filepath.Join(dir, name)
+func (c *limitCheck) checkReferenced(name, dir string) error {
+	if c.visited.Has(name) {
+		return nil
+	}
+	c.visited.Insert(name)
+	content, err := readRegular(name)
+	if err != nil {
+		return fmt.Errorf("%w; check that it is a Compose file", err)
+	}
+	return c.checkFile(types.ConfigFile{Filename: name, Content: content}, dir)
+}
+
+// pathsIn is like namesIn for paths, which can have variables and can be relative to dir.
+func (c *limitCheck) pathsIn(dir string, value any) (paths []string) {
+	lookup := func(variable string) (string, bool) {
+		text, found := c.environment[variable]
+		return c.expanded.add(text), found
+	}
+	for _, written := range namesIn(value) {
+		if name, err := template.SubstituteWithOptions(written, lookup, template.WithoutLogging); err == nil && filepath.IsAbs(name) {
+			paths = append(paths, name)
+		} else if err == nil {
+			paths = append(paths, filepath.Join(dir, name))
 		}
 	}
 	return paths

@@ -108,7 +108,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	if invalid != nil { // A service may depend on one whose profile the deployed revision has.
 		all, chose := o, p.choseProfiles
 		all.Profiles = []string{allProfiles}
-		if o.Deployed == nil || chose || p.parse(ctx, all) != nil {
+		if o.Deployed == nil || chose || p.files == nil || p.parse(ctx, all) != nil {
 			return nil, p.inSource(invalid)
 		}
 		p.choseProfiles, p.profiles = false, nil
@@ -199,12 +199,17 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 		names = append(names, filepath.Base(file.Filename))
 	}
 	p.source, p.expanded = strings.Join(names, ", "), 0
-	if err := checkLimits(p.files, options.Environment); err != nil {
+	dir, err := options.GetWorkingDir()
+	if err != nil {
+		return err
+	}
+	details := types.ConfigDetails{ConfigFiles: p.files, WorkingDir: dir, Environment: options.Environment}
+	if err := checkLimits(details); err != nil {
 		return err
 	}
 	_, inEnvironment := options.Environment[consts.ComposeProfiles]
 	p.choseProfiles = len(o.Profiles) > 0 || inEnvironment
-	if p.model, err = p.loadModel(ctx, o, options); err != nil || p.expanded.err() != nil {
+	if p.model, err = p.loadModel(ctx, o, details); err != nil || p.expanded.err() != nil {
 		return cmp.Or(p.expanded.err(), withRemedy(err))
 	}
 	p.profiles = sets.List(sets.New(p.model.Profiles...).Delete(""))

@@ -106,7 +106,7 @@ func TestDataBelowAConvertedDriveIsNotLeftBehind(t *testing.T) {
 	for _, prefix := range []string{"./", "./cygdrive/"} {
 		old := prefix + strings.ToLower(drive) + rest + "/data"
 		o := updating(t, mountOf(old+":/data"))
-		o.Files = p.model.ComposeFiles
+		o.Files = []string{p.files[0].Filename}
 		_, err = Load(t.Context(), o)
 		assert.ErrorContains(t, err, "write "+old+" instead")
 	}
