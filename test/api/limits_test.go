@@ -100,4 +100,7 @@ func TestFollowedAccountHasAnAllowance(t *testing.T) {
 	awaitWaiting(2)
 	f.restart(t, func() { f.bob.put(t, "large2", infraRecord("short")) })
 	awaitWaiting(1)
+	f.merge(t, infras+"/large3", `{"spec":{"record":{"deletionPolicy":"Retain"}}}`)
+	f.must(t, deletionOf(infras+"/large3"))
+	awaitWaiting(0)
 }

@@ -99,12 +99,16 @@ func (s *Store) deletePrivate(ctx context.Context, ref objectdb.Ref, sn objectdb
 	if errors.Is(err, objectdb.ErrMoved) {
 		return again, nil
 	}
-	if err != nil || !sn.Stamp.Orphaned() {
+	if err != nil || !sn.Stamp.Bound() {
 		return finished, unanswered(err)
 	}
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
 	if err != nil {
 		return finished, nil //nolint:nilerr // not mounted; the next mount lists the record
+	}
+	m.allowance.release(uri.Key)
+	if !sn.Stamp.Orphaned() {
+		return finished, nil
 	}
 	m.deferKey(uri.Key) // retried in the background if the ingest below fails
 	m.progress.Wake()

@@ -49,6 +49,7 @@ func (s *Store) hideIndex(ctx context.Context, m *mount, ref objectdb.Ref, uri o
 	if !sn.Exists() {
 		return s.db.RaiseWatermarkForView(ctx, ref, uri.DID, sn, rev) // stops an ingest that read an earlier record
 	}
+	m.allowance.release(uri.Key)
 	return s.db.DeleteView(ctx, ref, sn.View, rev, sn.GuardFor(uri), nil)
 }
 
