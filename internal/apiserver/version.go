@@ -4,10 +4,8 @@ import (
 	"runtime/debug"
 	"strings"
 
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/util/version"
 	apimachineryversion "k8s.io/apimachinery/pkg/version"
-	"k8s.io/apiserver/pkg/features"
 	"k8s.io/apiserver/pkg/util/compatibility"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	basecompatibility "k8s.io/component-base/compatibility"
@@ -22,12 +20,6 @@ const (
 	// componentVersion is the version of this server's API surface.
 	componentVersion = "0.1"
 )
-
-// The watch cache's snapshots take 2 KiB for each recent write, which is a quarter of a server's memory.
-// Without them, the later pages of a list come from the store.
-func init() {
-	utilruntime.Must(utilfeature.DefaultMutableFeatureGate.OverrideDefault(features.ListFromCacheSnapshot, false))
-}
 
 // registerComponents adds this server and the Kubernetes libraries to the registry of versions and
 // feature gates. The Kubernetes feature gates always use the version of the libraries, because this

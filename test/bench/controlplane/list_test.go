@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"bytes"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -21,6 +22,29 @@ import (
 func (e *env) benchList(b *testing.B) {
 	e.lists(b, fmt.Sprintf("Consistent LIST of %d", e.n), "")
 	e.lists(b, fmt.Sprintf("LIST of %d with resourceVersion=0", e.n), "?resourceVersion=0")
+	e.pagedLists(b)
+}
+
+// pagedLists measures the requests of `kubectl get`.
+func (e *env) pagedLists(b *testing.B) {
+	b.Helper()
+	const pageSize = 500
+	list := func(s *side) measure.Side {
+		return measure.Timed(func(ctx context.Context, _ int) error {
+			for token := []byte{}; ; {
+				page, err := s.list(ctx, fmt.Sprintf("?limit=%d&continue=%s", pageSize, token))
+				_, token, _ = bytes.Cut(page, []byte(`"continue":"`)) // Decoding the page would dominate the time.
+				if token, _, _ = bytes.Cut(token, []byte(`"`)); err != nil || len(token) == 0 {
+					return err
+				}
+			}
+		})
+	}
+	t := measure.Turns(b, 2, 10, list(e.ours), list(e.crd))
+	add(b, measure.Row{
+		What: fmt.Sprintf("LIST of %d in pages of %d", e.n, pageSize), Ours: t[0].String(), Theirs: "CRD: " + t[1].String(),
+		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "≤ 1",
+	})
 }
 
 func (e *env) lists(b *testing.B, what, query string) {
