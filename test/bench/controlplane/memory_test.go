@@ -43,8 +43,10 @@ func (e *env) memory(b *testing.B) (m memory) {
 
 func (e *env) use(b *testing.B, s *side, pid int) use {
 	b.Helper()
-	_, err := s.do(b.Context(), "GET", "/debug/pprof/heap?gc=1", nil)
-	require.NoError(b, err)
+	for range 2 { // The buffers in a sync.Pool survive one collection.
+		_, err := s.do(b.Context(), "GET", "/debug/pprof/heap?gc=1", nil)
+		require.NoError(b, err)
+	}
 	m := e.metrics(b, s)
 	return use{resident: rss(b, pid), live: m.sum("go_memstats_heap_alloc_bytes") + m.sum("go_memstats_stack_inuse_bytes")}
 }
