@@ -25,6 +25,8 @@ const (
 	// followedRate limits the bytes that are written per second. etcd and the watch cache keep every
 	// version of an object for minutes. Edits that arrive while an ingest waits are merged.
 	followedRate = 128 << 10
+	// Once the large views exceed crowdedBytes, fewer records and views are held in memory at once.
+	crowdedBytes = 2 << 20
 )
 
 var errOverAllowance = fmt.Errorf("the large objects of a followed account can have %d MiB in total, and this one does not fit: "+
@@ -51,6 +53,17 @@ func (m *mount) followed() bool { return !m.Default && !m.published() }
 // throttledFor returns how long it takes until earlier writes are within the rate. The result can be negative.
 func (m *mount) throttledFor() time.Duration {
 	return time.Duration(-m.allowance.writes.TokensAt(m.hub.clock.Now()) / followedRate * float64(time.Second))
+}
+
+// atOnce returns how many records or views to handle together, given the number for ordinary ones.
+// Ingesting a large record takes up to 15 times its size, and followedRate limits such ingests anyway.
+func (a *allowance) atOnce(usual int) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.total > crowdedBytes {
+		return max(1, usual/8)
+	}
+	return usual
 }
 
 // awaitAllowance waits until the repository may write a view. Call it before reading anything, which would be outdated afterwards.

@@ -130,7 +130,7 @@ func (s *Store) served(ctx context.Context, m *mount, ids map[string]*objectdb.I
 		members = append(members, Member{URI: uri.String(), Name: id.Name, UID: id.UID, Child: id.Owner == owner})
 		names = append(names, id.Name)
 	}
-	stamps, err := s.db.Stamps(ctx, m.Workspace, names)
+	stamps, err := s.db.Stamps(ctx, m.Workspace, names, m.allowance.atOnce(objectdb.ViewsPerTxn))
 	if err != nil {
 		return nil, err
 	}

@@ -124,7 +124,7 @@ func (m *mount) catchUp(ctx context.Context) error {
 		todo = append(todo, backlog.Task{Key: key, Wanted: true})
 	}
 	var group errgroup.Group
-	group.SetLimit(parallel)
+	group.SetLimit(m.allowance.atOnce(parallel))
 	for _, t := range todo {
 		group.Go(func() error {
 			err := m.ingest(ctx, t)

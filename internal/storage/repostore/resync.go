@@ -239,7 +239,7 @@ func (s *Store) claims(ctx context.Context, m *mount, into map[atproto.Key]bool)
 func (m *mount) ingestAll(ctx context.Context, keys []atproto.Key, wait bool) (busy []atproto.Key, err error) {
 	var mu sync.Mutex
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallel)
+	g.SetLimit(m.allowance.atOnce(parallel))
 	for _, key := range keys {
 		g.Go(func() error {
 			err := m.hub.storeFor(key.Collection).ingest(ctx, m, key, ingestOptions{wait: wait, caughtUp: true})

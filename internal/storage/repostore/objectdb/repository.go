@@ -37,7 +37,7 @@ func (t *Table) LostView(ctx context.Context, ws, did, only string) (string, err
 	}
 	maps.DeleteFunc(ids, func(_ string, id *Identity) bool { return only != "" && id.Name != only })
 	view := func(rkey string) string { return t.Keys.View(RefOf(t.ResourcePrefix, ws, ids[rkey].Name)) }
-	for rkeys := range slices.Chunk(slices.Sorted(maps.Keys(ids)), stampsAtOnce) {
+	for rkeys := range slices.Chunk(slices.Sorted(maps.Keys(ids)), ViewsPerTxn) {
 		var complete []clientv3.Cmp
 		for _, rkey := range rkeys {
 			complete = append(complete, present(view(rkey)))
@@ -143,15 +143,15 @@ func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto
 	})
 }
 
-// stampsAtOnce is the number of views that one transaction reads. etcd allows 128 operations per
+// ViewsPerTxn limits the views that one transaction reads or compares. etcd allows 128 operations per
 // transaction.
-const stampsAtOnce = 100
+const ViewsPerTxn = 100
 
 // Stamps returns the stamps of the named objects, in the same order. The stamp of a missing or
-// corrupt view is the zero value.
-func (t *Table) Stamps(ctx context.Context, ws string, names []string) ([]Stamp, error) {
+// corrupt view is the zero value. It reads whole views, of which it holds atOnce in memory.
+func (t *Table) Stamps(ctx context.Context, ws string, names []string, atOnce int) ([]Stamp, error) {
 	out := make([]Stamp, 0, len(names))
-	for some := range slices.Chunk(names, stampsAtOnce) {
+	for some := range slices.Chunk(names, atOnce) {
 		ops := make([]clientv3.Op, 0, len(some))
 		for _, name := range some {
 			ops = append(ops, clientv3.OpGet(t.Keys.View(RefOf(t.ResourcePrefix, ws, name))))
