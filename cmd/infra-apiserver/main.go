@@ -10,5 +10,6 @@ import (
 )
 
 func main() {
+	limitHeap()
 	os.Exit(cli.Run(newCommand(genericapiserver.SetupSignalContext(), os.Args[0])))
 }

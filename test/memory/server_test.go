@@ -15,7 +15,6 @@ import (
 
 	"github.com/prometheus/procfs"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sys/unix"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -57,12 +56,13 @@ func (s *server) command(args ...string) *exec.Cmd {
 func (s *server) start() {
 	s.Helper()
 	s.process, s.output = s.command(s.args...), &testbinary.Buffer{}
+	if s.limit > 0 { // The limit must apply before the server starts, which reads it.
+		limited := fmt.Sprintf(`ulimit -d %d && exec "$@"`, s.limit>>10)
+		s.process.Path, s.process.Args = "/bin/sh", append([]string{"sh", "-c", limited, "sh"}, s.process.Args...)
+	}
 	s.process.Stdout, s.process.Stderr = s.output, s.output
 	require.NoError(s, s.process.Start())
 	s.Cleanup(s.stop)
-	if s.limit > 0 {
-		require.NoError(s, unix.Prlimit(s.process.Process.Pid, unix.RLIMIT_DATA, &unix.Rlimit{Cur: s.limit, Max: s.limit}, nil))
-	}
 	testwait.Until(s, "the server", func() error {
 		if !strings.Contains(s.output.String(), "\nready") {
 			return errors.New(s.output.String())
@@ -80,7 +80,9 @@ func (s *server) start() {
 func (s *server) stop() {
 	if s.process.ProcessState == nil {
 		_ = s.process.Process.Signal(syscall.SIGTERM) // Wait reports an earlier exit.
-		require.NoError(s, s.process.Wait(), "%.3000s", s.output.String())
+		err := s.process.Wait()
+		output := s.output.String()
+		require.NoError(s, err, "%.3000s", output[max(0, strings.Index(output, "fatal error:")):])
 	}
 }
 

@@ -147,8 +147,8 @@ func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto
 // transaction.
 const ViewsPerTxn = 100
 
-// Stamps returns the stamps of the named objects, in the same order. The stamp of a missing or
-// corrupt view is the zero value. It reads whole views, of which it holds atOnce in memory.
+// Stamps returns the stamps of the named objects, in the same order, with only their URI and CID. The stamp
+// of a missing or corrupt view is the zero value. It reads whole views, of which it holds atOnce in memory.
 func (t *Table) Stamps(ctx context.Context, ws string, names []string, atOnce int) ([]Stamp, error) {
 	out := make([]Stamp, 0, len(names))
 	for some := range slices.Chunk(names, atOnce) {
@@ -165,7 +165,7 @@ func (t *Table) Stamps(ctx context.Context, ws string, names []string, atOnce in
 			if kvs := found(resp, n); len(kvs) == 1 {
 				st, _, _ = OpenStamp(kvs[0].Value)
 			}
-			out = append(out, st)
+			out = append(out, Stamp{URI: st.URI, CID: st.CID})
 		}
 	}
 	return out, nil
