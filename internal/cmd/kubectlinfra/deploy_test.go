@@ -23,6 +23,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// awaitProcessOffering waits until the plugin can read that the host offers only processes. Until then, deploy does not refuse that host.
+func (p plugin) awaitProcessOffering(t *testing.T) {
+	t.Helper()
+	testwait.Until(t, "the offering of local guests", func() error {
+		if r := p.do(t.Context(), "offers"); !strings.Contains(r.out, "process") {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
+}
+
 // test/services runs projects. This test covers what needs no Docker.
 func TestDeployWithoutAGuest(t *testing.T) {
 	t.Parallel()
@@ -36,12 +47,7 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	write("web: {build: .}")
 	p.refuses(t, "correct build.dockerfile", deploy)
 	write(`web: {image: nginx, environment: {KEY: the-password}, volumes: ["/srv/old:/a"]}`)
-	testwait.Until(t, "the refusal of local guests", func() error {
-		if r := p.do(t.Context(), "offers"); !strings.Contains(r.out, "process") {
-			return fmt.Errorf("%+v", r)
-		}
-		return nil
-	})
+	p.awaitProcessOffering(t)
 	p.refuses(t, "--guests=container", deploy)
 	p.refuses(t, "there is no project blog", "deploy blog --rollback")
 	p.refuses(t, `--skip-mount "./data"`, deploy+" --skip-mount ./data")

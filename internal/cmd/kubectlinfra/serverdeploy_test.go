@@ -20,6 +20,7 @@ func TestAKeyForCICanOnlyDeploy(t *testing.T) {
 	l.setStart(t, "SSH_ORIGINAL_COMMAND='kubectl-infra serve-stdio --deploy-only'")
 	dir := t.TempDir()
 	l.run(t, `echo '{name: blog, services: {web: {image: nginx}}}' >"$1/compose.yaml"`, dir)
+	p.awaitProcessOffering(t)
 	l.fails(t, 1, "cannot run Docker", `cd "$1"; kubectl-infra deploy --dry-run=server`, dir) // That check follows the writes.
 	for _, command := range []string{
 		"create db --data /srv/db", "exec db -- true", "backup db", "resize db --memory 600Mi",
