@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -55,23 +56,27 @@ func (e *Etcd) Usage() Usage {
 // only history that is five to ten minutes old, which is too late for frequent writes of large objects.
 func (e *Etcd) keepSpace(ctx context.Context) {
 	ctx, e.stop = context.WithCancel(context.WithoutCancel(ctx))
-	earlier, failed := e.mark(), false
-	check := func() {
+	check := e.spaceCheck(ctx)
+	check()
+	e.running.Go(func() { wait.Until(check, spaceInterval, ctx.Done()) })
+}
+
+// spaceCheck returns a function that frees space if that is necessary.
+func (e *Etcd) spaceCheck(ctx context.Context) func() {
+	earlier, failed := e.mark(e.exactUse()), false
+	return func() {
 		needed, urgent := e.needsSpace()
-		if needed && !urgent && time.Since(earlier.at) < listGrace {
-			return
-		}
-		if needed {
+		switch {
+		case !needed:
+			earlier = e.mark(e.server.Server.Backend().SizeInUse())
+		case urgent || time.Since(earlier.at) >= listGrace:
 			err := e.freeSpace(ctx, earlier)
 			if err != nil && !failed && ctx.Err() == nil {
 				klog.FromContext(ctx).Error(err, "Failed to free space in the store, will try again")
 			}
-			failed = err != nil
+			earlier, failed = e.mark(e.exactUse()), err != nil
 		}
-		earlier = e.mark()
 	}
-	check()
-	e.running.Go(func() { wait.Until(check, spaceInterval, ctx.Done()) })
 }
 
 // A mark has the revision and the used bytes of the store at some time.
@@ -80,8 +85,16 @@ type mark struct {
 	revision, used int64
 }
 
-func (e *Etcd) mark() mark {
-	return mark{time.Now(), e.server.Server.KV().Rev(), e.server.Server.Backend().SizeInUse()}
+func (e *Etcd) mark(used int64) mark {
+	return mark{time.Now(), e.server.Server.KV().Rev(), used}
+}
+
+// exactUse returns the used bytes of the store, at the cost of a commit. etcd's SizeInUse leaves out
+// uncommitted writes, and counts deleted data until all earlier reads have ended and another commit follows.
+func (e *Etcd) exactUse() int64 {
+	snapshot := e.server.Server.Backend().Snapshot()
+	defer snapshot.Close() //nolint:errcheck // it only ends a read
+	return snapshot.Size() - int64(snapshot.(interface{ DB() *bbolt.DB }).DB().Stats().FreeAlloc)
 }
 
 // quotaAlarms returns the alarms that block writes. etcd keeps them even across restarts.
@@ -101,12 +114,11 @@ func (e *Etcd) needsSpace() (needed, urgent bool) {
 func (e *Etcd) freeSpace(ctx context.Context, before mark) (err error) {
 	client, backend, slack := e.Client(), e.server.Server.Backend(), e.quota/slackShare
 	defer client.Close() //nolint:errcheck // it has no connection
-	recent := max(0, backend.SizeInUse()-before.used)
+	recent := max(0, e.exactUse()-before.used)
 	if _, err := client.Compact(ctx, before.revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return fmt.Errorf("compact: %w", err)
 	}
-	backend.ForceCommit() // This updates the sizes.
-	used, size := backend.SizeInUse(), backend.Size()
+	used, size := e.exactUse(), backend.Size()
 	e.live.Store(max(0, used-recent)) // The recent writes may be history too.
 	// etcd reuses free pages, but compares the size of the whole file with the quota.
 	if free := size - used; free > max(4*slack, 2*used) || free > slack && size > e.quota-slack {

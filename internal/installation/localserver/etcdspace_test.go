@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -66,20 +67,47 @@ func startSmallEtcd(t *testing.T, dir string) (*Etcd, *clientv3.Client) {
 	return e, client
 }
 
+// startUncheckedEtcd leaves the checks of the size to the test, so that no write overlaps a check.
+func startUncheckedEtcd(t *testing.T) (*Etcd, *clientv3.Client) {
+	t.Helper()
+	e, c := startSmallEtcd(t, t.TempDir())
+	e.stop()
+	e.running.Wait()
+	return e, c
+}
+
+// writeHistory overwrites one key until it has written the given number of bytes.
+func writeHistory(t *testing.T, e *Etcd, c *clientv3.Client, bytes int) {
+	t.Helper()
+	for range bytes / testValue {
+		_, err := c.Put(t.Context(), "a", strings.Repeat("x", testValue))
+		require.NoError(t, err)
+	}
+	e.server.Server.Backend().ForceCommit()
+}
+
 func TestEtcdDeletesHistoryBeforeItsQuota(t *testing.T) {
 	t.Parallel()
-	e, c := startSmallEtcd(t, t.TempDir())
-	for range 6 { // Together, the rounds write more than the quota.
-		for range testQuota / 4 / testValue {
-			_, err := c.Put(t.Context(), "a", strings.Repeat("x", testValue))
-			require.NoError(t, err)
-		}
-		require.Eventually(t, func() bool {
-			e.server.Server.Backend().ForceCommit()
-			return e.server.Server.Backend().SizeInUse() < testQuota/2+testQuota/8
-		}, testwait.Timeout, 50*time.Millisecond)
+	e, c := startUncheckedEtcd(t)
+	check := e.spaceCheck(t.Context())
+	for range 16 { // Together, the rounds write twice the quota.
+		writeHistory(t, e, c, testQuota/8)
+		check()
+		require.False(t, e.Usage().AlmostFull())
 	}
-	require.False(t, e.Usage().AlmostFull())
+}
+
+func TestEtcdDoesNotCountHistoryThatAReaderHolds(t *testing.T) {
+	t.Parallel()
+	e, c := startUncheckedEtcd(t)
+	writeHistory(t, e, c, testQuota/4*3+testValue)
+	reader := e.server.Server.Backend().ConcurrentReadTx()
+	var freeing sync.WaitGroup
+	defer freeing.Wait()
+	defer reader.RUnlock() // The file can shrink only after this.
+	freeing.Go(e.spaceCheck(t.Context()))
+	require.Eventually(t, func() bool { return e.Usage().Live > 0 }, testwait.Timeout, 10*time.Millisecond)
+	require.False(t, e.Usage().AlmostFull(), "%+v", e.Usage())
 }
 
 func TestFullEtcdReportsThatAndStartsAgain(t *testing.T) {
@@ -87,11 +115,15 @@ func TestFullEtcdReportsThatAndStartsAgain(t *testing.T) {
 	dir := t.TempDir()
 	e, c := startSmallEtcd(t, dir)
 	var err error
-	for i := 0; err == nil; i++ {
-		_, err = c.Put(t.Context(), fmt.Sprint("key", i), strings.Repeat("x", testValue))
-	}
+	key := 0
+	// A refusal can be temporary, because the quota also counts free pages until the file shrinks.
+	require.Eventually(t, func() bool {
+		for err = nil; err == nil; key++ {
+			_, err = c.Put(t.Context(), fmt.Sprint("key", key), strings.Repeat("x", testValue))
+		}
+		return e.Usage().AlmostFull()
+	}, testwait.Timeout, 100*time.Millisecond)
 	require.ErrorIs(t, err, rpctypes.ErrNoSpace)
-	require.Eventually(t, func() bool { return e.Usage().AlmostFull() }, testwait.Timeout, 50*time.Millisecond)
 	require.NoError(t, e.Close())
 
 	e, c = startSmallEtcd(t, dir)
