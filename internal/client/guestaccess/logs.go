@@ -45,9 +45,9 @@ func StoredLog(ctx context.Context, c *client.Client, g client.GuestRef) (log []
 	return log, err
 }
 
-// AwaitStoredLog waits briefly until the log of a ComputeContract is stored, and returns the log.
-func AwaitStoredLog(ctx context.Context, c *client.Client, name string) ([]byte, error) {
-	waiting, cancel := context.WithTimeout(ctx, storedLogTimeout)
+// AwaitStoredLog waits at most for the timeout until the log of a ComputeContract is stored, and returns the log.
+func AwaitStoredLog(ctx context.Context, c *client.Client, name string, timeout time.Duration) ([]byte, error) {
+	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := client.Poll(waiting, client.ContractPollInterval, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
@@ -94,7 +94,7 @@ func CopyLiveLog(ctx context.Context, c *client.Client, name string, w io.Writer
 	if !lost {
 		return failure
 	}
-	stored, err := AwaitStoredLog(ctx, c, name)
+	stored, err := AwaitStoredLog(ctx, c, name, storedLogTimeout)
 	remainder, ok := bytes.CutPrefix(stored, printed.bytes)
 	if err != nil || !ok || len(stored) == 0 {
 		return failure

@@ -18,7 +18,7 @@ const (
 	// failureLogLines is how many lines of the log accompany a failure.
 	failureLogLines = 20
 	// failureLogTimeout limits the time for reading them.
-	failureLogTimeout = 10 * time.Second
+	failureLogTimeout = 30 * time.Second
 )
 
 // waitForOutcome implements `kubectl infra wait` without --for.
@@ -64,7 +64,7 @@ func (f *factory) printEndOfLog(ctx context.Context, s Streams, c *client.Client
 	defer cancel()
 	g, _ := contracts.Addressed(ctx, declared, true)
 	if name, err := g.ComputeContractName(); err == nil && view.HasEnded(declared.Deployment) {
-		_, _ = guestaccess.AwaitStoredLog(ctx, contracts, name) // The log of an interrupted job is stored at its release.
+		_, _ = guestaccess.AwaitStoredLog(ctx, contracts, name, failureLogTimeout/2) // The log of an interrupted job is stored at its release.
 	}
 	log, err := guestaccess.StoredLog(ctx, contracts, g)
 	if err != nil || len(bytes.TrimSpace(log)) == 0 {

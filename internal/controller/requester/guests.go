@@ -17,7 +17,7 @@ const (
 	// guestTimeout limits the duration of one exchange with a guest.
 	guestTimeout = 20 * time.Second
 	// lastLogTimeout limits how long the attempt to store a log delays a release.
-	lastLogTimeout = 3 * time.Second
+	lastLogTimeout = 10 * time.Second
 	// maxLog is the number of bytes that are kept from the end of a guest's log.
 	maxLog = 1_000_000
 )

@@ -96,14 +96,14 @@ func TestPipelineLearnsTheOutcomeOfAJob(t *testing.T) {
 		column, listedAs string
 	}{
 		"success":               {fields: kept, script: "poweroff", column: "Complete", listedAs: "Complete"},
-		"success without a TTL": {script: "sleep 5; poweroff"},
+		"success without a TTL": {script: "sleep 20; poweroff"},
 		"failure without a TTL": {script: "echo no such table; poweroff; exit 3", code: 1, errs: []string{"| no such table"}, column: "Failed", listedAs: "Failed"},
 		"script runs too long": {
-			fields: kept + `"ttlSeconds": 60,`, script: "echo still busy; sleep 600", code: 1, errs: []string{"raise ttlSeconds", "| still busy"},
+			fields: kept + `"ttlSeconds": 100,`, script: "echo still busy; sleep 600", code: 1, errs: []string{"raise ttlSeconds", "| still busy"},
 			column: "DeadlineExceeded", listedAs: "Deadline exceeded",
 		},
 		"script never powers off": {
-			fields: kept + `"ttlSeconds": 60,`, script: "echo finished", code: 1, errs: []string{"must power off", "| finished"},
+			fields: kept + `"ttlSeconds": 100,`, script: "echo finished", code: 1, errs: []string{"must power off", "| finished"},
 			column: "DeadlineExceeded", listedAs: "Deadline exceeded",
 		},
 	} {
