@@ -56,7 +56,7 @@ func (m *mount) throttledFor() time.Duration {
 }
 
 // atOnce returns how many records or views to handle together, given the number for ordinary ones.
-// Ingesting a large record takes up to 15 times its size, and followedRate limits such ingests anyway.
+// Ingesting a large record takes up to 15 times its size. The small records of such an account also wait longer.
 func (a *allowance) atOnce(usual int) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
