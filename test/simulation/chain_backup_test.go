@@ -137,8 +137,9 @@ type backupStorage struct {
 	site *site
 }
 
+// fault reads only atomic fields, because the controller preloads a repository while the scheduler runs other tasks.
 func (b *backupStorage) fault(ctx context.Context) error {
-	if r, _ := ctx.Value(runKey{}).(*run); r != nil && r.dead || b.site.data.storageDown {
+	if r, _ := ctx.Value(runKey{}).(*run); r != nil && r.dead.Load() || b.site.data.storageDown.Load() {
 		return fmt.Errorf("%w: outage", storage.ErrUnavailable)
 	}
 	return nil

@@ -306,7 +306,7 @@ func dataFault(c *chain) {
 	switch n := c.random.IntN(12); {
 	case n == 0:
 		c.note("the storage is down")
-		c.data.storageDown = true
+		c.data.storageDown.Store(true)
 	case n == 1 && c.data.owner != nil:
 		c.note("the storage is wrong")
 		c.data.wrongStorage = true

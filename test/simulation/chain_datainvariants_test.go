@@ -3,6 +3,7 @@ package simulation
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -34,7 +35,8 @@ import (
 type dataOracle struct {
 	storage *teststorage.Memory
 	// storageDown makes every operation fail, and wrongStorage shows the controllers an empty location.
-	storageDown, wrongStorage bool
+	storageDown  atomic.Bool
+	wrongStorage bool
 	// failUserData makes the user data of the next guest fail.
 	failUserData bool
 	// private gives dataInfra no record. If recovers is true, a request keeps its user data, and waits for the

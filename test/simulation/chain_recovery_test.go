@@ -12,7 +12,8 @@ const afterRecovery = 45 * day
 
 func (c *chain) endOutages() {
 	c.note("outages end")
-	c.dropGuestReplies, c.data.storageDown, c.data.wrongStorage = false, false, false
+	c.dropGuestReplies, c.data.wrongStorage = false, false
+	c.data.storageDown.Store(false)
 	c.alice.setDown(false)
 	for _, h := range c.centers {
 		h.pds.setDown(false)

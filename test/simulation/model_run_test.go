@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -30,7 +31,7 @@ type run struct {
 	stop    func()
 	pause   func(string) bool
 	outcome outcome // of the pending call
-	dead    bool
+	dead    atomic.Bool
 	// requeueAt and err are the results of the reconcile.
 	requeueAt time.Time
 	err       error
@@ -61,8 +62,8 @@ func call(ctx context.Context, what string, do func() error) error {
 	if !scheduled {
 		return do()
 	}
-	if r.dead || !r.pause(what) {
-		r.dead = true
+	if r.dead.Load() || !r.pause(what) {
+		r.dead.Store(true)
 		return errCrash
 	}
 	f := r.outcome
