@@ -57,8 +57,9 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 	return decision.RequeueAt, nil
 }
 
-// recordTimeout limits how long a deadline waits for the PDS.
-const recordTimeout = 3 * time.Second
+// recordTimeout limits how long a deadline waits for the PDS. It exceeds the server's own timeouts for
+// a record and its proof, so that a PDS that is only slow does not count as an outage.
+const recordTimeout = 30 * time.Second
 
 // readRecord makes the server ingest an edit whose event is late, such as a longer ttlSeconds. The next write of
 // the status then fails with a conflict. An error is ignored, because a deadline also applies during an outage.

@@ -20,9 +20,11 @@ import (
 
 // ttl is the lifetime of the test's EphemeralInfra. The test backdates the record so that the
 // deadline comes sooner. On the first attempt, the deadline is leftAtFirst away.
+// Once the guest runs, a test has at least leftAtLast to edit the record.
 const (
 	ttl         = 120 * time.Second
 	leftAtFirst = 30 * time.Second
+	leftAtLast  = 5 * time.Second
 )
 
 func ephemeralInfras() typed.EphemeralInfraInterface {
@@ -30,7 +32,7 @@ func ephemeralInfras() typed.EphemeralInfraInterface {
 }
 
 // nearDeadline returns a running EphemeralInfra whose deadline is near, and its record. It writes the record directly,
-// with a backdated createdAt. If the guest is not ready before the deadline, it retries with more time.
+// with a backdated createdAt. If the guest is not ready in time, it retries with more time.
 func nearDeadline(t *testing.T) (*v1alpha1.EphemeralInfra, map[string]any) {
 	t.Helper()
 	alice := plane.Account(t, requesterAccount)
@@ -51,7 +53,7 @@ func nearDeadline(t *testing.T) (*v1alpha1.EphemeralInfra, map[string]any) {
 			}
 			return nil
 		})
-		if !late(o) {
+		if !late(o) && time.Until(o.Status.ExpiresAt.Time) > leftAtLast {
 			return o, record
 		}
 	}
