@@ -113,6 +113,11 @@ func (a controllerAPI) Deployment(ctx context.Context, k infra.Key) (*lifecycle.
 	})
 }
 
+func (a controllerAPI) CheckRecord(ctx context.Context, k infra.Key) error {
+	_, err := a.Deployment(ctx, k)
+	return err
+}
+
 // update calls the function "do" if d is still the current version of the deployment. Otherwise, it
 // returns errModified.
 func (a controllerAPI) update(ctx context.Context, d *lifecycle.Deployment, do func(*view) error) (*lifecycle.Deployment, error) {

@@ -3,11 +3,15 @@ package dev_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	testclock "k8s.io/utils/clock/testing"
 	"k8s.io/utils/ptr"
 
@@ -15,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
+	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -30,21 +35,8 @@ func TestDeadlineDuringPDSOutage(t *testing.T) {
 	proxy, d := behindProxy(t, testdev.Options{Controller: true, Deadlines: clk})
 	l := lifecycle{t, d.Client.SocialwebV1alpha1()}
 	jobs := l.api.EphemeralInfras()
-	job := &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{Name: "job"}}
-	job.Spec.TTLSeconds = ptr.To[int32](120)
-	job.Spec.EndWhen = v1alpha1.EndDeadline
-	job.Spec.Contracts = []v1alpha1.Contract{{Name: "run", State: v1alpha1.ContractRequested}}
-	if _, err := jobs.Create(t.Context(), job, metav1.CreateOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	soon(t, clk, "request", func(context.Context) (bool, error) { return len(l.contracts()) == 1, nil })
-	l.fulfil("einfra-job-run", `{"phase":"Requesting"}`)
-	l.fulfil("einfra-job-run", held)
+	l.runningJob(clk)
 	state := func(ctx context.Context) (*v1alpha1.EphemeralInfra, error) { return jobs.Get(ctx, "job", cached) }
-	soon(t, clk, "Deployed", func(ctx context.Context) (bool, error) {
-		got, err := state(ctx)
-		return err == nil && got.Status.Phase == v1alpha1.PhaseDeployed, err
-	})
 
 	proxy.SetStreams(testproxy.StreamCut)
 	proxy.Set(testproxy.Fault{Kind: testproxy.Refused})
@@ -82,10 +74,73 @@ func TestDeadlineDuringPDSOutage(t *testing.T) {
 	}
 }
 
+// Another client extends a job in time, but the PDS limits the server's requests until after the old
+// deadline. The job must continue, whether the server reports that limit or answers with a stale object.
+func TestExtensionDuringRateLimit(t *testing.T) {
+	for _, staleReads := range []v1alpha1.StaleReadsPolicy{v1alpha1.StaleReadsDeny, v1alpha1.StaleReadsAllow} {
+		t.Run(string(staleReads), func(t *testing.T) {
+			clk, pds := testclock.NewFakeClock(time.Now()), testpds.StartDev(t, testpds.Options{})
+			proxy, d := behindProxy(t, testdev.Options{Controller: true, Deadlines: clk, PDS: pds})
+			l := lifecycle{t, d.Client.SocialwebV1alpha1()}
+			policy := fmt.Appendf(nil, `{"spec":{"staleReads":%q}}`, staleReads)
+			repo, err := l.api.AtprotoRepos().Patch(t.Context(), "default", types.MergePatchType, policy, metav1.PatchOptions{})
+			require.NoError(t, err)
+			eventually(t, "the policy to apply", func(ctx context.Context) (bool, error) {
+				got, err := l.api.AtprotoRepos().Get(ctx, "default", metav1.GetOptions{})
+				return err == nil && got.Status.ObservedGeneration == repo.Generation && meta.IsStatusConditionTrue(got.Status.Conditions, v1alpha1.ConditionReady), err
+			})
+			job := l.runningJob(clk)
+
+			proxy.SetStreams(testproxy.StreamCut)
+			proxy.Set(testproxy.Fault{Kind: testproxy.Status429, Reset: time.Second})
+			_, err = pds.Clients()["alice"].Edit(t.Context(), lexicons.EphemeralInfra, "job", func(record map[string]any) { record["ttlSeconds"] = 3600 })
+			require.NoError(t, err)
+			clk.SetTime(job.Status.ExpiresAt.Time)
+			for range 20 { // Only time can show that nothing happens.
+				clk.Step(time.Second)
+				time.Sleep(100 * time.Millisecond)
+			}
+
+			proxy.Clear()
+			proxy.SetStreams(testproxy.StreamPass)
+			eventually(t, "the extension", func(ctx context.Context) (bool, error) {
+				job, err = l.api.EphemeralInfras().Get(ctx, "job", metav1.GetOptions{})
+				return err == nil && *job.Spec.TTLSeconds == 3600, err
+			})
+			require.Nil(t, job.Status.EndedAt)
+			require.Equal(t, time.Hour, job.Status.ExpiresAt.Sub(job.CreationTimestamp.Time))
+			require.False(t, l.contracts()[0].Spec.Release)
+		})
+	}
+}
+
+// runningJob creates the EphemeralInfra "job" with a deadline in two minutes, and waits until it is Deployed.
+func (l lifecycle) runningJob(clk *testclock.FakeClock) *v1alpha1.EphemeralInfra {
+	l.Helper()
+	job := &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{Name: "job"}}
+	job.Spec.TTLSeconds = ptr.To[int32](120)
+	job.Spec.EndWhen = v1alpha1.EndDeadline
+	job.Spec.Contracts = []v1alpha1.Contract{{Name: "run", State: v1alpha1.ContractRequested}}
+	_, err := l.api.EphemeralInfras().Create(l.Context(), job, metav1.CreateOptions{})
+	require.NoError(l, err)
+	soon(l.T, clk, "request", func(context.Context) (bool, error) { return len(l.contracts()) == 1, nil })
+	l.fulfil("einfra-job-run", `{"phase":"Requesting"}`)
+	l.fulfil("einfra-job-run", held)
+	soon(l.T, clk, "Deployed", func(ctx context.Context) (bool, error) {
+		job, err = l.api.EphemeralInfras().Get(ctx, "job", cached)
+		return err == nil && job.Status.Phase == v1alpha1.PhaseDeployed, err
+	})
+	return job
+}
+
 // behindProxy starts a dev server that reaches its PDS through a fault-injecting proxy.
+// It also starts that PDS, unless the options name one.
 func behindProxy(t *testing.T, o testdev.Options) (*testproxy.Proxy, *testdev.Dev) {
 	t.Helper()
-	pds := testpds.StartDev(t, testpds.Options{})
+	pds := o.PDS
+	if pds == nil {
+		pds = testpds.StartDev(t, testpds.Options{})
+	}
 	proxy, err := testproxy.New(pds.URL)
 	if err != nil {
 		t.Fatal(err)

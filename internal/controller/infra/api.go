@@ -15,6 +15,9 @@ import (
 type API interface {
 	// Deployment reads a deployment from the server, bypassing the cache.
 	Deployment(ctx context.Context, k Key) (*lifecycle.Deployment, error)
+	// CheckRecord makes the server read the record of an EphemeralInfra. It fails if the server cannot do that,
+	// even if the AtprotoRepo allows stale reads.
+	CheckRecord(ctx context.Context, k Key) error
 	// UpdateStatus writes the status and returns the updated deployment. A stale resourceVersion
 	// causes a Conflict. A caller can therefore write an unchanged status to verify that its copy
 	// of the deployment is current.

@@ -42,7 +42,9 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 	}
 	r.reportTCPRoutes(k, d, &decision)
 	if d.Spec.Record != nil && d.Status.EndedAt == nil && decision.Status.EndReason == v1alpha1.EndedDeadline {
-		r.readRecord(ctx, k)
+		if err := r.checkExtension(ctx, k, d.Status.ExpiresAt.Time); err != nil {
+			return time.Time{}, err
+		}
 	}
 	d, err = r.confirm(ctx, k, d, &decision)
 	if err != nil {
@@ -55,18 +57,6 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 		return time.Time{}, fmt.Errorf("check the executor claim and the awards: %w", o.EvidenceErr)
 	}
 	return decision.RequeueAt, nil
-}
-
-// recordTimeout limits how long a deadline waits for the PDS. It exceeds the server's own timeouts for
-// a record and its proof, so that a PDS that is only slow does not count as an outage.
-const recordTimeout = 30 * time.Second
-
-// readRecord makes the server ingest an edit whose event is late, such as a longer ttlSeconds. The next write of
-// the status then fails with a conflict. An error is ignored, because a deadline also applies during an outage.
-func (r *reconciler) readRecord(ctx context.Context, k Key) {
-	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
-	defer cancel()
-	_, _ = r.api.Deployment(ctx, k)
 }
 
 // applyAll applies the actions, and records any refusals by the API server in the status. An action

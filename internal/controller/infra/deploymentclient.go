@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
@@ -41,6 +42,19 @@ func (c *apiClient) Deployment(ctx context.Context, k Key) (*lifecycle.Deploymen
 		return nil, err
 	}
 	return lifecycle.FromInfra(o), nil
+}
+
+// CheckRecord implements API. A stale answer is the only reason for which the server adds a warning to a GET.
+func (c *apiClient) CheckRecord(ctx context.Context, k Key) error {
+	client, err := c.deployments.Socialweb(k.Workspace)
+	if err != nil {
+		return err
+	}
+	result := client.RESTClient().Get().Resource("ephemeralinfras").Name(k.Name).WarningHandler(rest.NoWarnings{}).Do(ctx)
+	if len(result.Warnings()) > 0 {
+		return errStaleRead
+	}
+	return result.Error()
 }
 
 // UpdateStatus implements API.

@@ -91,6 +91,11 @@ func (a *steppedAPI) Deployment(_ context.Context, k Key) (out *lifecycle.Deploy
 	return out, err
 }
 
+func (a *steppedAPI) CheckRecord(ctx context.Context, k Key) error {
+	_, err := a.Deployment(ctx, k)
+	return err
+}
+
 // current returns the stored version of d. It returns an error if the deployment was
 // deleted or changed after d was read.
 func (a *steppedAPI) current(d *lifecycle.Deployment) (*lifecycle.Deployment, error) {

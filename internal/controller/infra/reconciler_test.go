@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -54,8 +53,8 @@ func (a *refusing) Contract(_ context.Context, _, name string) (*v1alpha1.Comput
 	return nil, apierrors.NewNotFound(v1alpha1.Resource("computecontracts"), name)
 }
 
-func (a *refusing) Deployment(context.Context, Key) (*lifecycle.Deployment, error) {
-	return nil, apierrors.NewServiceUnavailable("PDS unavailable")
+func (a *refusing) CheckRecord(context.Context, Key) error {
+	return apierrors.NewServiceUnavailable("PDS unavailable")
 }
 
 func (a *refusing) UpdateStatus(_ context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
@@ -108,61 +107,6 @@ func TestForeignEphemeralInfraStaysEnded(t *testing.T) {
 			t.Errorf("foreign = %t: got %d deletions, requeue at %v and error %v, want one deletion, no requeue, and Forbidden unless foreign", foreign, s.ends, next, err)
 		}
 	}
-}
-
-// lateEdit is a fake API whose record has an edit that only a read reveals.
-type lateEdit struct {
-	refusing
-	readTime time.Duration
-	ingested bool
-}
-
-func (a *lateEdit) Deployment(ctx context.Context, _ Key) (*lifecycle.Deployment, error) {
-	select {
-	case <-time.After(a.readTime):
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	a.ingested = true
-	return &lifecycle.Deployment{}, nil
-}
-
-func (a *lateEdit) UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
-	if a.ingested {
-		return nil, apierrors.NewConflict(v1alpha1.Resource("ephemeralinfras"), d.Name, errors.New("the object has been modified"))
-	}
-	return a.refusing.UpdateStatus(ctx, d)
-}
-
-// reconcileAtDeadline reconciles a public EphemeralInfra whose deadline has just passed.
-func reconcileAtDeadline(t *testing.T, api *lateEdit) error {
-	t.Helper()
-	now := time.Now()
-	d := &lifecycle.Deployment{Kind: lifecycle.KindEphemeralInfra, ObjectMeta: metav1.ObjectMeta{Name: "job", UID: "1"}}
-	d.Spec.Record, d.Status.ExpiresAt = &v1alpha1.RecordBinding{}, new(metav1.NewTime(now))
-	_, err := NewReconciler(api, &fakeCache{deployment: d}, testclock.NewFakePassiveClock(now))(t.Context(), Key{lifecycle.KindEphemeralInfra, framework.DefaultWorkspace, "job"})
-	return err
-}
-
-// A slow PDS may take almost 10 seconds for the record, and as long again for its proof.
-func TestADeadlineYieldsToAnExtensionWhoseEventIsLate(t *testing.T) {
-	for _, readTime := range []time.Duration{0, 19 * time.Second} {
-		synctest.Test(t, func(t *testing.T) {
-			api := &lateEdit{readTime: readTime}
-			if err := reconcileAtDeadline(t, api); !apierrors.IsConflict(err) || api.statuses+api.ends > 0 {
-				t.Errorf("with a read of %s, got the error %v, %d statuses and %d deletions, want only a conflict", readTime, err, api.statuses, api.ends)
-			}
-		})
-	}
-}
-
-func TestADeadlineAppliesIfTheRecordCannotBeRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		api := &lateEdit{readTime: time.Hour}
-		if err := reconcileAtDeadline(t, api); err != nil || api.written == nil || api.written.Status.EndReason != v1alpha1.EndedDeadline {
-			t.Errorf("got the error %v and the deployment %+v, want it to end at its deadline", err, api.written)
-		}
-	})
 }
 
 // The API server keeps refusing to create one ComputeContract. The controller must still be able to
