@@ -3,7 +3,6 @@ package infra
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -23,13 +22,14 @@ var errStaleRead = errors.New("the server has answered with the last known state
 // checkExtension makes the server ingest an edit whose event is late, such as a longer ttlSeconds. The next write of
 // the status then fails with a conflict. It returns an error if the deadline must wait for another attempt.
 //
-// A deadline also applies during an outage. But a rate limit is no outage, and a stale answer can conceal one or the other.
+// A deadline also applies during an outage. A rate limit is not an outage, and a stale answer may be the result of a rate limit.
 func (r *reconciler) checkExtension(ctx context.Context, k Key, deadline time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	err := r.api.CheckRecord(ctx, k)
 	if (apierrors.IsTooManyRequests(err) || errors.Is(err, errStaleRead)) && r.clock.Since(deadline) < maxDeadlineDelay {
-		return fmt.Errorf("check whether the deadline was extended: %w", err)
+		// The cause is not wrapped, because the queue would then obey its Retry-After, which can be a day.
+		return errors.New("check whether the deadline was extended: " + err.Error())
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (a *lateEdit) UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*
 }
 
 func TestADeadlineYieldsToAnExtensionWhoseEventIsLate(t *testing.T) {
-	limited := apierrors.NewTooManyRequests("rate limited", 1)
+	limited := apierrors.NewTooManyRequests("rate limited", 3600)
 	for name, c := range map[string]struct {
 		api     lateEdit
 		overdue time.Duration
@@ -72,6 +72,8 @@ func TestADeadlineYieldsToAnExtensionWhoseEventIsLate(t *testing.T) {
 				}
 				require.Error(t, err, "without an error, nothing repeats the reconcile")
 				require.Equal(t, c.api.ingested, apierrors.IsConflict(err))
+				delay, _ := apierrors.SuggestsClientDelay(err)
+				require.Zero(t, delay, "the queue would wait for this Retry-After")
 				require.Zero(t, c.api.statuses+c.api.ends)
 			})
 		})
