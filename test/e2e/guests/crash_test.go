@@ -56,9 +56,8 @@ func TestKilledInstallations(t *testing.T) {
 
 // In this test, the host's PDS is unavailable for a while. An existing guest must keep running and
 // accept logins. Requests and releases that start during the outage must complete after the PDS is
-// available again.
+// available again. The test runs alone, because all tests share that PDS.
 func TestProviderPDSOutage(t *testing.T) {
-	t.Parallel()
 	install(t)
 	k := plugin(t, plane.Kubectl(t))
 	infra := plane.Infra(t, requested("stays", "goes"), func(o *v1alpha1.Infra) {
