@@ -22,6 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testinfra"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
+	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -56,7 +57,13 @@ func newExercisedEnv(t *testing.T) *env {
 		}
 		return contains(a.raw(t, "a"), "deployed")
 	})
-	e.account.put(t, "a", infraRecord("by the PDS")) // The server receives no event for this edit.
+	// The edit arrives while the server's write is in flight, so that no earlier read can prevent the conflict.
+	_, cid := a.get(t, "a")
+	e.proxy.Set(testproxy.Fault{Kind: testproxy.Slow, Times: 1, Before: func() {
+		if written, err := a.swap(t.Context(), "a", cid, infraRecord("by the PDS")); !written {
+			t.Errorf("the other client's edit was not written: %v", err)
+		}
+	}}, "com.atproto.repo.putRecord")
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"spec":{"description":"again"}}`})
 	e.account.put(t, "bad", record{"$type": infraCollection, "contracts": "none"})
 	e.objects(t)
