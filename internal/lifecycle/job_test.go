@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"encoding/json"
 	"slices"
 	"testing"
 	"time"
@@ -60,4 +61,28 @@ func TestDeletedComputeContractFailsTheJob(t *testing.T) {
 	d.Kind, d.Spec.Contracts[0].UserData = KindEphemeralInfra, "#!/bin/sh"
 	o := &Observed{Deployment: d, Now: now, Found: map[string]*v1alpha1.ComputeContract{"front": nil}}
 	require.True(t, meta.IsStatusConditionTrue(Decide(o).Status.Conditions, v1alpha1.ConditionFailed))
+}
+
+// 05b7d33f has stored these outcomes. They stay, although no ComputeContract proves them any longer.
+func TestStoredOutcomeOfAJobIsFinal(t *testing.T) {
+	for outcome, stored := range map[string]string{
+		"Complete Succeeded": `{"type": "Complete", "status": "True", "reason": "Succeeded", "message": "the job has succeeded"}`,
+		"Failed Failed":      `{"type": "Failed", "status": "True", "reason": "Failed", "message": "these contracts have failed: front"}`,
+	} {
+		d := infra(requested).withPhase("Released")
+		d.Kind, d.Spec.Contracts[0].UserData, d.Spec.TTLSecondsAfterFinished = KindEphemeralInfra, "#!/bin/sh\npoweroff", new(int32(3600))
+		require.NoError(t, json.Unmarshal([]byte(`{"endReason": "Complete", "conditions": [`+stored+`]}`), &d.Status))
+		d.Status.EndedAt, d.Status.ExpiresAt = at(-time.Minute), at(-time.Second)
+
+		got := Decide(&Observed{Deployment: d, Now: now, Found: map[string]*v1alpha1.ComputeContract{"front": nil}})
+		var outcomes []string
+		for _, c := range got.Status.Conditions {
+			if c.Type == "Complete" || c.Type == "Failed" {
+				outcomes = append(outcomes, c.Type+" "+c.Reason)
+			}
+		}
+		require.Equal(t, []string{outcome}, outcomes)
+		require.Equal(t, outcome != "Complete Succeeded", meta.IsStatusConditionTrue(got.Status.Conditions, "Stalled"))
+		require.Empty(t, got.Actions)
+	}
 }

@@ -2,6 +2,7 @@ package bidder
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clocktesting "k8s.io/utils/clock/testing"
 
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/testutil/testsleep"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -74,6 +76,26 @@ func TestOutageNeitherPostponesNorCausesAnEnd(t *testing.T) {
 			require.Equal(t, "delete", actionOf(Decide(s)), "after the outage")
 		})
 	}
+}
+
+// 05b7d33f has published this notice during an outage of the requester's PDS.
+func TestStoredAbsenceKeepsItsDeadlines(t *testing.T) {
+	s, _ := abandoned(t)
+	s.Receipt.Value.EndsAt, s.Receipt.Value.Absence = nil, nil
+	require.NoError(t, json.Unmarshal([]byte(`{"endsAt": "2027-02-01T00:00:00Z", "reason": "the requester's repository is unreachable",
+		"absence": {"heartbeat": "2026-11-20T00:00:00Z", "unreachableSince": "2027-01-30T00:00:00Z"}}`), s.Receipt.Value))
+	_, cid, err := market.Encode(s.Receipt.Value)
+	require.NoError(t, err)
+	s.Receipt.Ref.Cid = cid
+	stale := s.Remote
+	s.Now, s.Remote = time.Date(2027, time.February, 28, 0, 0, 0, 0, time.UTC), &RequesterState{Err: errUnavailable, Since: start}
+	require.Equal(t, "nothing", actionOf(Decide(s)), "29 days into the outage")
+	lasting := *s
+	lasting.Now = s.Now.Add(24 * time.Hour)
+	require.Equal(t, "delete", actionOf(Decide(&lasting)), "30 days into the outage")
+
+	s.Remote = stale
+	requireDeadline(t, s.withReceipt(t), time.Date(2027, time.February, 1, 0, 0, 0, 0, time.UTC))
 }
 
 func TestHeartbeatFromAWrongClockRestartsTheNotice(t *testing.T) {
