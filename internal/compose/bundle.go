@@ -85,6 +85,8 @@ type manifest struct {
 	EnvFiles map[string]map[string][]string `json:"envFiles,omitempty"`
 	// BuiltPrograms has the names that the Compose file gives to built images, and the digests of their Dockerfiles.
 	BuiltPrograms []string `json:"builtPrograms,omitempty"`
+	// Origin is the path of the Compose file in its Git repository, if the project has had its name from a directory.
+	Origin string `json:"origin,omitempty"`
 }
 
 func lines(name string, items []string) entry {
@@ -101,7 +103,7 @@ func (b *Bundle) Revision() string { return project.Digest(b.archive) }
 // Bundle reads the mounted files, and packs the project. The largest mounts become targets until the rest fits into a Secret.
 func (p *Project) Bundle(s Settings) (*Bundle, error) {
 	b := &Bundle{manifest: manifest{Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles, BuildsAll: p.buildsAll}}
-	b.EnvFiles, b.BuiltPrograms = p.envFiles, sets.List(p.builtPrograms)
+	b.EnvFiles, b.BuiltPrograms, b.Origin = p.envFiles, sets.List(p.builtPrograms), p.rememberedOrigin()
 	b.Values = sets.List(p.values.Clone().Delete(b.Services...).Delete(""))
 	for _, name := range slices.Sorted(maps.Keys(p.variables)) {
 		if value := p.variables[name]; value != nil {

@@ -51,6 +51,7 @@ func (p *Project) loadModel(ctx context.Context, o Options, details types.Config
 			l.SetProjectName(name, true)
 		} else if !slices.ContainsFunc(details.ConfigFiles, declaresName) {
 			l.SetProjectName(loader.NormalizeProjectName(filepath.Base(details.WorkingDir)), false)
+			p.namedAfterDirectory = true
 		}
 	})
 }

@@ -73,6 +73,9 @@ type Project struct {
 	files       []types.ConfigFile
 	// source names the Compose files in messages.
 	source string
+	// origin is the result of findOrigin. namedAfterDirectory is true unless the user or a file has named the project.
+	origin              string
+	namedAfterDirectory bool
 	// services contains the services of the active profiles.
 	services []service
 	// uploads has the mounts that come from the user's machine, by their path below root.
@@ -114,6 +117,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 		p.choseProfiles, p.profiles = false, nil
 	}
 	p.Name = cmp.Or(o.Name, strings.Trim(strings.ReplaceAll(p.model.Name, "_", "-"), "-"))
+	p.origin = p.findOrigin()
 	if o.Deployed != nil {
 		deployed, err := o.Deployed(p.Name)
 		if err == nil && deployed != nil && !p.choseProfiles {

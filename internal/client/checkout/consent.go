@@ -20,7 +20,7 @@ const (
 	LostVariable Risk = "lost-variable"
 	// EmptyService has the name of a service that starts without its data, which stays in the guest.
 	EmptyService Risk = "empty-service"
-	// OtherProject has the name of the project, of which nothing remains.
+	// OtherProject has the name of the project, if nothing of it remains, or if it has come from another Compose file.
 	OtherProject Risk = "other-project"
 )
 
@@ -86,6 +86,9 @@ func (c *Checkout) checkRelated(ctx context.Context) error {
 	const remedy = ": to run both, choose a new name with kubectl infra deploy NAME"
 	switch differences := c.Project.Differences(); {
 	case len(c.unaccepted(OtherProject, name)) == 0:
+	case c.Project.OtherOrigin() != "":
+		return c.requireConsent(ctx, OtherProject, []string{name}, fmt.Sprintf("these files would replace the project %s, which was deployed from %.200q, "+
+			"and would use its data", name, c.Project.OtherOrigin()), remedy)
 	case c.Project.IsAnother():
 		return c.requireConsent(ctx, OtherProject, []string{name}, fmt.Sprintf("these files would replace the project %s, which has other services (%s), "+
 			"other images and other volumes", name, printable.Message(strings.Join(c.Project.DeployedServices(), ", "))), remedy)
