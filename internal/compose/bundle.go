@@ -83,6 +83,8 @@ type manifest struct {
 	Values    []string `json:"values,omitempty"`
 	// EnvFiles names the variables in each env_file, by the service and the file's path below root.
 	EnvFiles map[string]map[string][]string `json:"envFiles,omitempty"`
+	// Committed names the file in the Git repository that has the value of a variable, by the scope and the variable.
+	Committed map[string]map[string]string `json:"committed,omitempty"`
 	// BuiltPrograms has the names that the Compose file gives to built images, and the digests of their Dockerfiles.
 	BuiltPrograms []string `json:"builtPrograms,omitempty"`
 	// Origin is the path of the Compose file in its Git repository, if the project has had its name from a directory.
@@ -104,6 +106,7 @@ func (b *Bundle) Revision() string { return project.Digest(b.archive) }
 func (p *Project) Bundle(s Settings) (*Bundle, error) {
 	b := &Bundle{manifest: manifest{Format: format, Services: p.model.ServiceNames(), Profiles: p.profiles, BuildsAll: p.buildsAll}}
 	b.EnvFiles, b.BuiltPrograms, b.Origin = p.envFiles, sets.List(p.builtPrograms), p.rememberedOrigin()
+	b.Committed = p.committedValues()
 	b.Values = sets.List(p.values.Clone().Delete(b.Services...).Delete(""))
 	for _, name := range slices.Sorted(maps.Keys(p.variables)) {
 		if value := p.variables[name]; value != nil {

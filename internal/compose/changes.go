@@ -71,27 +71,29 @@ func (p *Project) Differences() (list []string) {
 }
 
 // LostVariables returns the variables that the project still uses, that had a value in the deployed revision, and that are now unset
-// or empty. It includes those of an env_file, and all that such a file has set if it is now missing or blank.
+// or empty. It includes those of an env_file, and all that such a file has set if it is now missing or blank. It omits
+// a value that a commit has removed, because Git still has it.
 func (p *Project) LostVariables() []string {
 	lost := sets.New[string]()
 	for _, name := range p.earlier.Variables {
 		value, used := p.variables[name]
 		hadValue := p.earlier.Format == 0 && value == nil || slices.Contains(p.earlier.Filled, name)
-		if used && hadValue && ptr.Deref(value, "") == "" {
+		if used && hadValue && ptr.Deref(value, "") == "" && !p.isEmptiedByCommit(projectScope, name) {
 			lost.Insert(name)
 		}
 	}
 	for _, s := range p.services {
 		before, now := p.earlier.services[s.name].Environment, p.model.Services[s.name].Environment
 		for name := range s.fromFiles {
-			if ptr.Deref(before[name], "") != "" && ptr.Deref(now[name], "") == "" {
+			if ptr.Deref(before[name], "") != "" && ptr.Deref(now[name], "") == "" && !p.isEmptiedByCommit(s.name, name) {
 				lost.Insert(name)
 			}
 		}
 		for file, names := range p.envFiles[s.name] {
 			for _, name := range p.earlier.EnvFiles[s.name][file] {
 				was, is := unescape(ptr.Deref(before[name], "")), ptr.Deref(now[name], "")
-				if len(names) == 0 && was != "" && was != is && (is == "" || s.fromFiles.Has(name)) { // Another file may have a default.
+				replaced := was != "" && was != is && (is == "" || s.fromFiles.Has(name)) // Another file may have a default.
+				if len(names) == 0 && replaced && !p.isStillCommitted(s.name, name) {
 					lost.Insert(name)
 				}
 			}

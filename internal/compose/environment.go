@@ -91,12 +91,21 @@ func parseEnvFile(r io.Reader, name string, variables map[string]string, lookup 
 	return err
 }
 
+// parseLiterals returns the variables of a file without the user's environment. A value that refers to a variable has a NUL
+// character in its place, so it equals no real value.
+func parseLiterals(content []byte, name string) (map[string]string, error) {
+	variables := map[string]string{}
+	err := parseEnvFile(bytes.NewReader(content), name, variables, func(string) (string, bool) { return "\x00", true })
+	return variables, err
+}
+
 // noteEnvFile records the variables of a service's env_file. All files outside the project count as one, because a CI job gives
 // them random names.
 func (p *Project) noteEnvFile(service, written string) {
+	p.variableFiles[service] = append(p.variableFiles[service], p.localPath(written))
 	content, _ := textfile.Read(p.localPath(written)) // An optional file may be missing.
-	variables := map[string]string{}
-	if parseEnvFile(bytes.NewReader(content), written, variables, func(string) (string, bool) { return "set", true }) != nil {
+	variables, err := parseLiterals(content, written)
+	if err != nil {
 		return // The file has another format, or resolveFiles reports the error.
 	}
 	if p.envFiles[service] == nil {

@@ -101,12 +101,19 @@ func findRepository(local string) (top, name string) {
 	}
 }
 
-// askGit names the repository, because Git would not search in one that belongs to another user, as in a CI container.
+// gitCommand names the repository, because Git would not search in one that belongs to another user, as in a CI container.
 // That user's configuration must then start no program, which it could do only as a file monitor or for a fetch.
+func gitCommand(ctx context.Context, top string, args ...string) *exec.Cmd {
+	git := exec.CommandContext(ctx, "git", "--git-dir=.git", "--work-tree=.", "-c", "core.fsmonitor=")
+	git.Args, git.Dir, git.Env = append(git.Args, args...), top, append(os.Environ(), "GIT_ALLOW_PROTOCOL=none")
+	return git
+}
+
+// askGit reports for each of some paths in a repository whether it is ignored.
 func askGit(ctx context.Context, top string, names []string) (ignored []bool, _ error) {
-	git := exec.CommandContext(ctx, "git", "--git-dir=.git", "--work-tree=.", "-c", "core.fsmonitor=", "check-ignore", "-z", "--stdin", "--verbose", "--non-matching")
+	git := gitCommand(ctx, top, "check-ignore", "-z", "--stdin", "--verbose", "--non-matching")
 	var messages bytes.Buffer
-	git.Dir, git.Env, git.Stderr = top, append(os.Environ(), "GIT_ALLOW_PROTOCOL=none"), &messages
+	git.Stderr = &messages
 	git.Stdin = strings.NewReader("./" + strings.Join(names, "\x00./") + "\x00") // The prefix keeps Git from reading a name as a pattern.
 	output, err := git.Output()
 	if errors.Is(err, exec.ErrNotFound) {

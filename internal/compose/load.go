@@ -94,6 +94,9 @@ type Project struct {
 	// envFiles and builtPrograms are those of the manifest.
 	envFiles      map[string]map[string][]string
 	builtPrograms sets.Set[string]
+	// variableFiles has the local paths of the files with variables by their scope, and committed has those that Git also has.
+	variableFiles map[string][]string
+	committed     map[string][]*committedFile
 	// profiles are the active profiles. choseProfiles is true if the user has selected them, or none.
 	profiles      []string
 	choseProfiles bool
@@ -140,6 +143,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 			return nil, p.inSource(err)
 		}
 	}
+	p.findCommittedFiles(ctx)
 	p.warnOfMountedFiles()
 	return p, nil
 }
@@ -198,6 +202,7 @@ func (p *Project) parse(ctx context.Context, o Options) error {
 			return err
 		}
 	}
+	p.variableFiles = map[string][]string{projectScope: options.EnvFiles}
 	var names []string
 	for _, file := range p.files {
 		names = append(names, filepath.Base(file.Filename))

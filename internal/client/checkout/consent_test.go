@@ -106,3 +106,41 @@ func TestSameProjectIsDeployedFromAnyCheckout(t *testing.T) {
 	r.run("git mv shop store; echo '{name: deploy, services: {app: {image: shop}}}' >store/deploy/compose.yaml")
 	require.NoError(t, r.deploy("", "store/deploy/compose.yaml"), "the file names the project")
 }
+
+func TestOnlyACommittedValueMayBecomeEmpty(t *testing.T) {
+	t.Parallel()
+	const files = `echo '{name: shop, services: {web: {image: app, environment: {TITLE: "${TITLE}"},
+		env_file: [web.env, {path: secret.env, required: false}]}}}' >compose.yaml
+		echo secret.env >.gitignore; echo TITLE=shop >.env; echo BANNER=sale >web.env; `
+	for name, row := range map[string]struct{ before, after, lost string }{
+		"a commit empties a value":       {"commit", "echo BANNER= >web.env; commit", ""},
+		"a commit empties the file":      {"commit", ": >web.env; commit", ""},
+		"a commit empties it in .env":    {"commit", "echo TITLE= >.env; commit", ""},
+		"Git converts the line endings":  {"echo '*.env eol=crlf' >.gitattributes; commit", `printf 'BANNER=\r\n' >web.env; commit`, ""},
+		"the edit is not committed":      {"commit", "echo BANNER= >web.env; git add -A", "BANNER"},
+		"the file is emptied locally":    {"commit", ": >web.env", "BANNER"},
+		".env is edited locally":         {"commit", "echo TITLE= >.env", "TITLE"},
+		"a commit only unsets it":        {"commit", ": >.env; commit", "TITLE"},
+		"an ignored file overrides it":   {"commit", "echo BANNER= >secret.env", "BANNER"},
+		"it now needs a missing secret":  {"commit", `echo 'BANNER=${MISSING}' >web.env; commit`, "BANNER"},
+		"a template was filled locally":  {"echo KEY= >web.env; commit; echo KEY=made-up >web.env", "git checkout -q web.env", "KEY"},
+		"an ignored file is missing":     {"echo KEY= >web.env; echo KEY=made-up >secret.env; commit", "rm secret.env", "KEY"},
+		"the value came from a variable": {`echo 'KEY=${OTHER}' >web.env; commit; echo OTHER=made-up >>.env`, "git checkout -q .env", "KEY"},
+		"there is no repository":         {"rm -rf .git", "echo BANNER= >web.env", "BANNER"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRepository(t, files+row.before)
+			require.NoError(t, r.deploy("", "compose.yaml"))
+			r.run(row.after)
+			if err := r.deploy("", "compose.yaml"); row.lost == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, "--accept 'lost-variable="+row.lost+"'")
+			}
+		})
+	}
+
+	r := newRepository(t, files+"echo TITLE= >.env; echo TITLE=shop >prod.env; commit")
+	require.NoError(t, r.deploy("", "compose.yaml", "prod.env"))
+	require.ErrorContains(t, r.deploy("", "compose.yaml"), "lost-variable=TITLE", "the user has forgotten --env-file")
+}
