@@ -23,6 +23,9 @@ type Ignored struct {
 	Names []string
 	// Rebuilt is true if Git ignores the mount itself, and this checkout has files there. Something other than Git has then filled it.
 	Rebuilt bool
+	// Doubtful is true if the copy may be incomplete although Git has not said so: it has no files at all, or it has a .gitignore
+	// that Git cannot be asked about, as in an archive of the sources.
+	Doubtful bool
 }
 
 // Ignored asks Git about a deletion. Nothing is ignored outside a repository, or if Git is not installed.
@@ -43,7 +46,8 @@ func (p *Project) Ignored(ctx context.Context, d project.Deletion) (none Ignored
 		return none, err
 	}
 	isTop := func(name []byte) bool { return string(name) == filetree.Top } // Docker creates a directory for a missing file.
-	ignored := Ignored{Rebuilt: isIgnored[0] && !slices.ContainsFunc(d.Names, isTop) && p.hasFiles(d.Mount, local)}
+	isFilled := !slices.ContainsFunc(d.Names, isTop) && p.hasFiles(d.Mount, local)
+	ignored := Ignored{Rebuilt: isIgnored[0] && isFilled, Doubtful: !isFilled || hasUnreadRules(local)}
 	for i, name := range d.Names {
 		if isIgnored[i+1] {
 			ignored.Names = append(ignored.Names, string(name))
@@ -62,6 +66,20 @@ func (p *Project) hasFiles(below, local string) (found bool) {
 		return nil
 	})
 	return found
+}
+
+// hasUnreadRules reports whether a path or one of its parents has a .gitignore, although there is no repository or no Git.
+func hasUnreadRules(local string) bool {
+	top, _ := findRepository(filepath.Join(local, ".gitignore"))
+	if _, err := exec.LookPath("git"); err == nil && top != "" {
+		return false
+	}
+	for dir := local; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, ".gitignore")); err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // checkIgnored reports for each of some absolute paths whether its repository ignores it.

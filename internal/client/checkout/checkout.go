@@ -131,6 +131,7 @@ func (c *Checkout) importSources(settings *compose.Settings) (map[string]*fileco
 
 // addSources fills Files with the imports, the large mounts, and the small mounts that the user replaces.
 func (c *Checkout) addSources(settings *compose.Settings, imports map[string]*filecopy.Source) error {
+	c.Files.MayDelete = c.mayDeleteFromLargeMount
 	for _, t := range settings.Transfers.Targets {
 		source := imports[t.Key()]
 		if !t.IsImport() {

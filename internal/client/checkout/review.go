@@ -62,44 +62,64 @@ func (c *Checkout) checkApplied(ctx context.Context, changes project.Unapplied) 
 		"with which this and later deploys leave that mount alone. To discard it, add --replace-data %[3]s", change, name, printable.ShellQuote(name))
 }
 
-// checkDeletions asks before a small mount loses files that a fresh checkout lacks only because Git ignores them.
+// checkDeletions refuses an update that deletes protected files, because the Secret replaces a small mount as a whole.
 func (c *Checkout) checkDeletions(ctx context.Context, deletions []project.Deletion) error {
 	isDue := c.onceForEachMount()
 	for _, d := range deletions {
 		if !isDue(d.Mount) {
 			continue
 		}
-		lacking := printable.Excerpt(c.describeProtected(ctx, d), maxText)
-		if lacking == "" {
-			continue
+		switch protected, err := c.protectedFiles(ctx, d, false); {
+		case err != nil:
+			return err
+		case protected != "":
+			return fmt.Errorf("your copy lacks %s. Copy them into your checkout, or add --skip-mount %s, with which this and later deploys leave that mount alone. "+
+				"To delete them, add --replace-data %[2]s. %s", protected, printable.ShellQuote(printable.Message(project.MountName(d.Mount))), buildAdvice)
 		}
-		if c.Files.User.CanAsk() {
-			if agrees, err := c.Files.User.Agrees(ctx, "Your copy lacks "+lacking+". Do you want to delete them in the guest?"); err != nil {
-				return err
-			} else if agrees {
-				continue
-			}
-		}
-		return fmt.Errorf("your copy lacks %s. Copy them into your checkout, or add --skip-mount %s, with which this and later deploys leave that mount alone. "+
-			"To delete them, add --replace-data %[2]s. If a build fills that mount, let .gitignore name the directory itself", lacking, printable.ShellQuote(printable.Message(project.MountName(d.Mount))))
 	}
 	return nil
 }
 
-// describeProtected returns "" if a deletion is an ordinary edit.
-func (c *Checkout) describeProtected(ctx context.Context, d project.Deletion) string {
+const buildAdvice = "If a build fills that mount, let .gitignore name the directory itself"
+
+// mayDeleteFromLargeMount implements filecopy.Copy.MayDelete. A large mount can keep its files during an update, so nothing is refused.
+func (c *Checkout) mayDeleteFromLargeMount(ctx context.Context, d project.Deletion) (bool, error) {
+	protected, err := c.protectedFiles(ctx, d, true)
+	if err == nil && protected != "" {
+		c.Files.User.Warn(fmt.Sprintf("your copy lacks %s, so the guest deletes no file there. To delete them, deploy at a terminal without --yes, and confirm that. %s",
+			protected, buildAdvice))
+	}
+	return protected == "", err
+}
+
+// protectedFiles decides whether a mount of any size loses the files that the user's copy lacks. It returns "" if that is an ordinary edit,
+// or if the user agrees. Otherwise, it describes the files that a fresh checkout may lack by design. A doubt protects them only if
+// canKeep is true, because it must not refuse a pipeline.
+func (c *Checkout) protectedFiles(ctx context.Context, d project.Deletion, canKeep bool) (string, error) {
 	name := project.MountName(d.Mount)
 	ignored, err := c.Project.Ignored(ctx, d)
-	switch {
-	case ignored.Rebuilt:
-		return ""
-	case len(ignored.Names) > 0:
-		return fmt.Sprintf("files of %s that Git ignores: %s", name, project.Examples(ignored.Names, len(ignored.Names)))
-	case err == nil && d.Count > len(d.Names):
+	if err == nil && d.Count > len(d.Names) {
 		err = errors.New("they are too many to be listed")
 	}
-	if err != nil {
-		return fmt.Sprintf("%d of the files of %s, and it is unknown whether Git ignores them (%v)", d.Count, name, err)
+	var protected string
+	switch {
+	case ignored.Rebuilt:
+		return "", nil
+	case len(ignored.Names) > 0:
+		protected = fmt.Sprintf("files of %s that Git ignores: %s", name, project.Examples(ignored.Names, len(ignored.Names)))
+	case err != nil:
+		protected = fmt.Sprintf("%d of the files of %s, and it is unknown whether Git ignores them (%v)", d.Count, name, err)
+	case ignored.Doubtful && canKeep:
+		protected = fmt.Sprintf("%d of the files of %s: %s", d.Count, name, project.Examples(d.Names, d.Count))
+	default:
+		return "", nil
 	}
-	return ""
+	protected = printable.Excerpt(protected, maxText)
+	if !c.Files.User.CanAsk() {
+		return protected, nil
+	}
+	if agrees, err := c.Files.User.Agrees(ctx, "Your copy lacks "+protected+". Do you want to delete them in the guest?"); err != nil || !agrees {
+		return protected, err
+	}
+	return "", nil
 }

@@ -32,6 +32,8 @@ type User interface {
 type Copy struct {
 	Sources []*Source
 	User    User
+	// MayDelete decides whether a large mount loses the files that the user's copy lacks. No such file is one that the guest has written.
+	MayDelete func(context.Context, project.Deletion) (bool, error)
 	// Required lists volumes without a source that must already have data. Plan removes those that do.
 	Required []project.Target
 	// Earlier is the replacement that no command has concluded. The caller sets it before Plan or Send.
@@ -60,6 +62,16 @@ func (c *Copy) Arriving() (keys []string) {
 		}
 	}
 	return keys
+}
+
+// Deletions returns the files that the large mounts lose.
+func (c *Copy) Deletions() (list []project.Deletion) {
+	for _, s := range c.Sources {
+		if s.action == update && s.deletes {
+			list = append(list, s.lacking)
+		}
+	}
+	return list
 }
 
 // Fills reports whether the deploy sends the first files of a target, or files that replace its data.

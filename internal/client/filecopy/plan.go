@@ -197,13 +197,10 @@ func (c *Copy) planUpdate(ctx context.Context, ask Ask, s *Source) (action, erro
 	if err != nil {
 		return undecided, err
 	}
-	if difference.Unlisted > 0 {
-		lacking := fmt.Sprintf("%d of the files that %s has in the guest, such as %.200q", difference.Unlisted, s.name(), difference.Example)
-		if s.deletes, err = c.agrees(ctx, "Your copy lacks "+lacking+". Do you want to delete them in the guest?"); err != nil {
+	if s.lacking = difference.Lacking; s.lacking.Count > 0 {
+		s.lacking.Mount = s.Target.Path // A guest can send anything.
+		if s.deletes, err = c.MayDelete(ctx, s.lacking); err != nil {
 			return undecided, err
-		}
-		if !s.deletes {
-			c.warnf("your copy lacks %s, and the guest keeps them; to delete them, deploy at a terminal without --yes, and confirm that", lacking)
 		}
 	}
 	if difference.OtherOwners {

@@ -46,9 +46,10 @@ type Source struct {
 	appleDoubles int
 	wrapper      wrapper
 
-	// Planning sets the following fields. deletes is true if the user has agreed to delete the files that the source lacks.
+	// Planning sets the following fields. deletes is true if the guest deletes the files that the source lacks.
 	holding project.Holding
 	action  action
+	lacking project.Deletion
 	deletes bool
 	// digest identifies the files, once they were hashed or sealed.
 	digest string

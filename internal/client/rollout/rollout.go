@@ -183,6 +183,9 @@ func (r *Rollout) requirePlan(ctx context.Context, q project.Request) error {
 	if r.plan = result.Plan; r.plan == nil {
 		return errors.New("the guest has returned no plan")
 	}
+	for _, d := range r.Files.Deletions() {
+		r.plan.Details = append(r.plan.Details, d.Describe())
+	}
 	return nil
 }
 

@@ -100,7 +100,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 	flags.StringSliceVarP(&o.ports, "port", "p", nil, `Published TCP port that anyone can reach, such as 80 or http=8080. The host chooses the public port. You can repeat the flag. "" closes all.`)
 	flags.StringVar(&o.from, "from", "", `Start a new project with the data of a backup: NAME@ID, where ID can be "latest".`)
 	flags.BoolVar(&o.stopFirst, "stop-first", false, "In a move or a restore, end the old guest before the new one starts if the host has no room for both.")
-	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask for confirmation. This does not replace --accept. A rollback then keeps the present data, and a large mount keeps the files that your copy lacks.")
+	flags.BoolVarP(&o.yes, "yes", "y", false, "Do not ask for confirmation. This does not replace --accept. A rollback then keeps the present data, and a large mount keeps the files that Git ignores.")
 	flags.DurationVar(&o.timeout, "timeout", time.Hour, "How long to wait until the project works. Without this flag, the time starts again while data is uploaded.")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
 	flags.StringVarP(&o.output, "output", "o", "", "With --dry-run, print the Secret and the Infra. One of: (json, yaml).")

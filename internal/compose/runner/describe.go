@@ -55,12 +55,6 @@ func describe(old, v *revision, f facts) (*project.Plan, error) {
 	return plan, nil
 }
 
-// describeDeletion names the first files that a mount loses.
-func describeDeletion(d project.Deletion) string {
-	return fmt.Sprintf("%d of the files in %s will be deleted, because your copy lacks them: %s. To keep them, use --skip-mount.",
-		d.Count, project.MountName(d.Mount), project.Examples(d.Names, d.Count))
-}
-
 // hiddenBuilds warns of the anonymous volumes that keep the files of an earlier build, as one for node_modules does.
 func hiddenBuilds(old, v *revision) (warnings []string) {
 	for _, s := range v.services {

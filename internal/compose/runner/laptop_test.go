@@ -118,6 +118,9 @@ func (l *laptop) tryDeploy() (rollout.State, error) {
 	defer l.begin(rollout.Options{Kind: project.Deploy})()
 	l.said.Reset()
 	l.rollout.Files = filecopy.Copy{User: l, Sources: l.sources(l.file.transfers.Targets)}
+	l.rollout.Files.MayDelete = func(ctx context.Context, d project.Deletion) (bool, error) { // The tests of the pipeline have the real rule.
+		return l.Agrees(ctx, fmt.Sprintf("your copy lacks %d of the files", d.Count))
+	}
 	if err := l.rollout.PlanFiles(l.t.Context(), false); err != nil {
 		return rollout.Observing, err
 	}

@@ -131,7 +131,7 @@ func TestWriteDuringAnUpdateIsKept(t *testing.T) {
 	require.Equal(t, "saved", statedir.Text(l.site("a")))
 }
 
-func TestOnlyAConfirmationDeletesFilesOfALargeMount(t *testing.T) {
+func TestProtectedFilesOfALargeMountStayUntilTheUserAgrees(t *testing.T) {
 	t.Parallel()
 	l := movedIn(t)
 	all := contentsOf(t, l.site(""))

@@ -13,9 +13,6 @@ import (
 
 // This file tells the plugin which changes of the user's mounts a revision applies, and which it does not.
 
-// maxDeletedNames limits the bytes of the names in a project.Deletion, so that the plan fits into an answer.
-const maxDeletedNames = 128 << 10
-
 // addMountChanges completes a plan, given the state of each upload.
 func (r *Runner) addMountChanges(plan *project.Plan, old, v *revision, q *project.Request, states map[string]uploadState) {
 	for _, u := range v.uploads {
@@ -31,25 +28,22 @@ func (r *Runner) addMountChanges(plan *project.Plan, old, v *revision, q *projec
 		plan.Unapplied, plan.Stranded = nil, nil
 	}
 	for _, d := range plan.Deletions {
-		plan.Details = append(plan.Details, describeDeletion(d))
+		plan.Details = append(plan.Details, d.Describe())
 	}
 }
 
 // lackingFiles lists the entries of an upload that a revision has no file for, and that a function selects.
 func lackingFiles(v *revision, u upload, earlier []entry, selected func(entry) bool) project.Deletion {
-	d, size := project.Deletion{Mount: u.path}, 0
+	var names []string
 	for _, e := range earlier {
 		next, absent := os.Lstat(v.file("files/" + e.path))
 		if e.IsDir() || absent == nil && !next.IsDir() || !selected(e) {
 			continue
 		}
-		d.Count++
 		name, _ := filepath.Rel(u.path, e.path) // The entry is in the upload.
-		if size += len(name); size <= maxDeletedNames {
-			d.Names = append(d.Names, []byte(name))
-		}
+		names = append(names, name)
 	}
-	return d
+	return project.NewDeletion(u.path, names)
 }
 
 // deletedFiles returns what an outdated upload loses, if anything. A checkout can lack files that Git ignores.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -247,4 +248,81 @@ func mustMarshal(t *testing.T, value any) string {
 	content, err := json.Marshal(value)
 	require.NoError(t, err)
 	return string(content)
+}
+
+// inBothSizes runs a test with a mount that fits into the Secret, and with one that does not. The test adds the ballast to its mount.
+func inBothSizes(t *testing.T, test func(p *pipeline, ballast string, large bool)) {
+	t.Parallel()
+	for name, photos := range map[string]int{"small": 1, "large": 6} {
+		t.Run(name, func(t *testing.T) {
+			var ballast strings.Builder
+			for range photos {
+				ballast.WriteString(photo())
+			}
+			test(newPipeline(t), ballast.String(), photos > 1)
+		})
+	}
+}
+
+const servesSite = `web: {image: "app:1", volumes: ["./site:/site"]}`
+
+func (p *pipeline) requireMounted(dir string, names ...string) {
+	p.t.Helper()
+	require.ElementsMatch(p.t, names, slices.Collect(maps.Keys(filesIn(p.t, p.mounted(dir)))))
+}
+
+func TestWithdrawnFileIsDeletedFromAMountOfAnySize(t *testing.T) {
+	inBothSizes(t, func(p *pipeline, ballast string, _ bool) {
+		for _, ignored := range []string{"/site", "*.key"} {
+			p.checkOut(withServices(servesSite, "", ".gitignore", ignored, "site/app-1.js", ballast, "site/drafts/withdrawn.html", "draft"))
+			p.requireDeployed(checkout.Instructions{})
+			p.checkOut(withServices(servesSite, "", ".gitignore", ignored, "site/app-2.js", ballast))
+			require.NoError(p.t, p.tryToDeploy(checkout.Instructions{}, true))
+			require.Regexp(p.t, `2 of the files in ./site will be deleted.*withdrawn.html`, p.reviewed.Details)
+			p.requireDeployed(checkout.Instructions{})
+			p.requireMounted("site", "app-2.js")
+		}
+	})
+}
+
+func TestFreshCheckoutDeletesNoIgnoredFileFromAMountOfAnySize(t *testing.T) {
+	inBothSizes(t, func(p *pipeline, ballast string, large bool) {
+		p.checkOut(withServices(servesSite, "", ".gitignore", "*.jpg", "site/index", "first", "site/photo.jpg", ballast))
+		p.requireDeployed(checkout.Instructions{})
+		p.checkOut(withServices(servesSite, "", ".gitignore", "*.jpg", "site/index", "second"))
+		if large {
+			p.requireDeployed(checkout.Instructions{})
+			require.Contains(p.t, p.said.String(), `that Git ignores: "photo.jpg"`)
+			require.NoError(p.t, os.Remove(p.dir+"/.git")) // A job without Git gets an archive of the sources.
+			p.requireDeployed(checkout.Instructions{})
+			require.Equal(p.t, "second", statedir.Text(p.mounted("site/index")))
+		} else {
+			p.requireRefused(`that Git ignores: "photo.jpg"`)
+		}
+		p.requireMounted("site", "index", "photo.jpg")
+		p.agrees = true
+		p.requireDeployed(checkout.Instructions{})
+		p.requireMounted("site", "index")
+	})
+}
+
+func TestEmptyDirectoryDeletesNothingFromALargeMount(t *testing.T) {
+	t.Parallel()
+	p := newPipeline(t)
+	p.checkOut(withServices(servesSite, "", "site/photos", photo()+photo()+photo()+photo()+photo()+photo()))
+	p.requireDeployed(checkout.Instructions{})
+	p.checkOut(withServices(servesSite, "", "site/", "")) // docker compose up creates it.
+	p.requireDeployed(checkout.Instructions{})
+	p.requireMounted("site", "photos")
+}
+
+func TestRebuildDeletesNothingFromAMountThatTheGuestHasWritten(t *testing.T) {
+	inBothSizes(t, func(p *pipeline, ballast string, large bool) {
+		p.checkOut(withServices(servesSite, "", ".gitignore", "/site", "site/app-1.js", ballast))
+		p.requireDeployed(checkout.Instructions{})
+		p.put(p.mounted("site/upload"), "saved")
+		p.checkOut(withServices(servesSite, "", ".gitignore", "/site", "site/app-2.js", ballast))
+		require.Equal(p.t, large, p.tryToDeploy(checkout.Instructions{}, false) == nil)
+		p.requireMounted("site", "app-1.js", "upload")
+	})
 }

@@ -35,7 +35,7 @@ func (s *Store) surveyContext(t project.Target) (_ *Receiver, err error) {
 
 // sealContext puts the offered files in place, and returns their digest.
 func (s *Store) sealContext(t *Receiver) (digest string, _ error) {
-	plan := newPlan(t.index, t.offered, t.spool, true)
+	plan := newPlan(&t.Target, t.index, t.offered, t.spool, true)
 	if len(t.offered) == 0 || len(plan.Missing) > 0 {
 		return "", t.incompleteError()
 	}

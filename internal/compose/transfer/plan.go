@@ -3,7 +3,6 @@
 package transfer
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -43,15 +42,15 @@ type plan struct {
 }
 
 // newPlan compares a list that has passed filetree.Check with an index and the spool. It does no I/O.
-func newPlan(index []copiedFile, listed []filetree.File, spool map[string]spooledContent, deletes bool) *plan {
+func newPlan(t *project.Target, index []copiedFile, listed []filetree.File, spool map[string]spooledContent, deletes bool) *plan {
 	p := &plan{entries: make([]copiedFile, len(listed)), listed: len(listed)}
 	for i := range listed {
 		p.entries[i].File = listed[i]
 	}
 	before, after := byPath(index), byPath(p.entries)
 	sources := directoriesByPath(listed)
-	unlisted := p.planUnlisted(index, after, deletes)
-	partial := p.Unlisted > 0 && !deletes
+	unlisted := p.planUnlisted(t, index, after, deletes)
+	partial := p.Lacking.Count > 0 && !deletes
 	for i := range p.entries {
 		e := &p.entries[i]
 		old := before[e.Path]
@@ -87,12 +86,12 @@ func newPlan(index []copiedFile, listed []filetree.File, spool map[string]spoole
 	return p
 }
 
-func (p *plan) planUnlisted(index []copiedFile, listed map[string]*copiedFile, deletes bool) (unlisted []copiedFile) {
+func (p *plan) planUnlisted(t *project.Target, index []copiedFile, listed map[string]*copiedFile, deletes bool) (unlisted []copiedFile) {
+	var lacking []string
 	for i := range index {
 		e := index[i]
 		if losesFile(&e, listed[e.Path]) {
-			p.Unlisted++
-			p.Example = cmp.Or(p.Example, e.Path)
+			lacking = append(lacking, e.Path)
 		}
 		if listed[e.Path] != nil {
 			continue
@@ -102,6 +101,7 @@ func (p *plan) planUnlisted(index []copiedFile, listed map[string]*copiedFile, d
 		}
 		unlisted = append(unlisted, e)
 	}
+	p.Lacking = project.NewDeletion(t.Path, lacking)
 	return unlisted
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
 )
 
@@ -18,13 +19,13 @@ func TestAnotherCheckoutKeepsTheOwners(t *testing.T) {
 	}
 	index := []copiedFile{{File: entry(".", fs.ModeDir|0o755, service)}, {File: entry("old", 0o644, service)}}
 	listed := []filetree.File{entry(".", fs.ModeDir|0o755, laptop), entry("old", 0o644, laptop)}
-	p := newPlan(index, listed, nil, false)
+	p := newPlan(&project.Target{}, index, listed, nil, false)
 	require.Zero(t, p.Changed)
 	require.True(t, p.OtherOwners)
 
 	listed = append(listed, entry("new", fs.ModeDir|0o755, laptop), entry("new/file", 0o644, laptop), entry("special", 0o644, other))
 	var owners []int
-	for _, e := range newPlan(index, listed, nil, false).entries {
+	for _, e := range newPlan(&project.Target{}, index, listed, nil, false).entries {
 		owners = append(owners, e.UID)
 	}
 	require.Equal(t, []int{service, service, service, service, other}, owners)

@@ -174,7 +174,7 @@ func (t *Receiver) readPlan(q *project.Request, data io.Reader) (*plan, error) {
 		t.offered = listed
 	}
 	// The index of an import has only the files of an unfinished one.
-	return newPlan(t.index, listed, t.spool, q.Delete || t.IsImport()), nil
+	return newPlan(&t.Target, t.index, listed, t.spool, q.Delete || t.IsImport()), nil
 }
 
 // Offer implements project.Offer.

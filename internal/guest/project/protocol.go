@@ -8,7 +8,7 @@ import (
 )
 
 // Version is that of the protocol. It increases whenever a plugin requires more of the runner.
-const Version = 7
+const Version = 8
 
 // SessionCommand is the shell command that starts a session. Each line of its input is a Request, and each line
 // of its output is an Answer. The first Answer has only the runner's version, which is 0 if there is no runner.
@@ -114,7 +114,7 @@ type Request struct {
 
 	Target  Target `json:"target,omitzero"`
 	Restart bool   `json:"restart,omitempty"`
-	// Delete is true if the user has agreed to delete the files that the list lacks.
+	// Delete is true if the guest may delete the files that the list lacks.
 	Delete bool `json:"delete,omitempty"`
 	// Replace is true if the user has named the Target, so that its data may be discarded.
 	Replace      bool          `json:"replace,omitempty"`
@@ -195,15 +195,6 @@ type Plan struct {
 	// LeftBehind describes the data that no service uses after the update, and how to keep using it.
 	LeftBehind []string `json:"leftBehind,omitempty"`
 	Warnings   []string `json:"warnings,omitempty"`
-}
-
-// Deletion lists the files that an update deletes from a small mount, because the user's copy lacks them.
-type Deletion struct {
-	// Mount is below Root.
-	Mount string `json:"mount"`
-	// Names are relative to the mount, and need not be valid UTF-8. A very long list has fewer than Count.
-	Names [][]byte `json:"names"`
-	Count int      `json:"count"`
 }
 
 // Unapplied compares the user's copy of a mount with the copy in the active revision. It omits the changes that the guest already has.

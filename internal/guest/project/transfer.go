@@ -172,9 +172,8 @@ type Difference struct {
 	Unsure  Selection `json:"unsure,omitempty"`
 	// Changed counts the listed entries that differ.
 	Changed int `json:"changed,omitempty"`
-	// Unlisted counts the files that only the guest has, and Example is one of them.
-	Unlisted int    `json:"unlisted,omitempty"`
-	Example  string `json:"example,omitempty"`
+	// Lacking has the files that only the guest has.
+	Lacking Deletion `json:"lacking,omitzero"`
 	// OtherOwners is true if a file that the guest has not compared before has another owner there. The guest keeps its own.
 	OtherOwners bool `json:"otherOwners,omitempty"`
 }
