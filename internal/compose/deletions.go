@@ -57,3 +57,11 @@ func (b *Bundle) uploadedFiles() map[string]sets.Set[string] {
 	}
 	return mounts
 }
+
+// WithoutRepository removes the files of the checkout's own .git from a deletion. A stored revision can have them, but their absence is no edit.
+func (p *Project) WithoutRepository(d project.Deletion) project.Deletion {
+	mount, listed := p.mountTarget(d.Mount), len(d.Names)
+	d.Names = slices.DeleteFunc(slices.Clone(d.Names), func(name []byte) bool { return mount.IsInRepository(string(name)) })
+	d.Count -= listed - len(d.Names)
+	return d
+}

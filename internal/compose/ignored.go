@@ -58,7 +58,7 @@ func (p *Project) Ignored(ctx context.Context, d project.Deletion) (none Ignored
 
 // hasFiles reports whether the local copy of a mount has anything other than directories and other mounts.
 func (p *Project) hasFiles(below, local string) (found bool) {
-	mount := project.Target{Nested: p.nestedIn(below)}
+	mount := p.mountTarget(below)
 	_ = filetree.Walk(local, mount.Omits, func(f filetree.File) error { // Bundle has read the mount.
 		if found = !f.Mode.IsDir(); found {
 			return fs.SkipAll

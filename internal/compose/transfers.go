@@ -128,7 +128,7 @@ func (p *Project) Find(s *Settings, name string) (project.Target, error) {
 	case p.isSkipped(s, below):
 		return project.Target{}, errors.New(`that mount is skipped: to upload it again, add --skip-mount ""`)
 	}
-	return project.Target{Path: below, Nested: p.nestedIn(below)}, nil
+	return p.mountTarget(below), nil
 }
 
 // checkUnshared refuses an absolute mount that contains other data, which a replacement would discard as well. It accepts "".
@@ -193,7 +193,7 @@ func (p *Project) applicable(s Settings) Settings {
 			t.VolumeKey = volumes[i]
 		case t.Dir != "" && p.directories.Has(t.Dir):
 		case !t.IsImport() && p.uploads[t.Path] != nil && !p.isSkipped(&s, t.Path):
-			t.Nested = p.nestedIn(t.Path)
+			t.Nested, t.Repositories = p.nestedIn(t.Path), p.repositoriesIn(t.Path)
 		default:
 			continue
 		}

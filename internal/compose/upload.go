@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/util/filetree"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -60,7 +62,8 @@ type listing struct {
 // inside that one, and finds nothing if the path does not exist. It stops above maxUploadBytes.
 func (p *Project) list(below string) (l *listing, err error) {
 	const headerSize = 512
-	l = &listing{Target: project.Target{Path: below, Nested: p.nestedIn(below), Version: 1}}
+	l = &listing{Target: p.mountTarget(below)}
+	l.Version = 1
 	l.dir, err = filepath.EvalSymlinks(p.uploads[below].local) // Docker also follows a link at the source.
 	if errors.Is(err, fs.ErrNotExist) {
 		return l, nil
@@ -94,6 +97,32 @@ func filesWithACL(listings []*listing) (names []string) {
 		}
 	}
 	return names
+}
+
+// mountTarget describes the upload at a path below root, with the Version 0.
+func (p *Project) mountTarget(below string) project.Target {
+	return project.Target{Path: below, Nested: p.nestedIn(below), Repositories: p.repositoriesIn(below)}
+}
+
+// repositoriesIn returns the paths in an upload at which the project's directory or one of its parents can have a .git. It does not check
+// whether they exist, so that every checkout gives the same revision. Any other repository is data.
+func (p *Project) repositoriesIn(below string) []string {
+	found := sets.New[string]()
+	add := func(mount, dir string) {
+		relative, err := filepath.Rel(mount, dir)
+		if err != nil || mount == "" || !filepath.IsLocal(relative) {
+			return
+		}
+		for found.Insert(".git"); relative != "."; relative = filepath.Dir(relative) {
+			found.Insert(filepath.ToSlash(relative) + "/.git")
+		}
+	}
+	add(p.LocalPath(below), p.model.WorkingDir)
+	mount, _ := filepath.EvalSymlinks(p.LocalPath(below)) // A missing mount has no repository.
+	if dir, err := filepath.EvalSymlinks(p.model.WorkingDir); err == nil {
+		add(mount, dir)
+	}
+	return slices.Sorted(maps.Keys(found))
 }
 
 // nestedIn returns the other uploads in an upload, relative to it.

@@ -52,6 +52,7 @@ func (c *Checkout) onceForEachMount() func(mount string) bool {
 func (c *Checkout) checkApplied(ctx context.Context, changes project.Unapplied) error {
 	change := fmt.Sprintf("your change of %.200q", changes.Edited)
 	if changes.Edited == "" {
+		changes.Deletion = c.Project.WithoutRepository(changes.Deletion)
 		if ignored, err := c.Project.Ignored(ctx, changes.Deletion); err == nil && len(ignored.Names) == len(changes.Names) {
 			return nil
 		}
@@ -96,7 +97,7 @@ func (c *Checkout) mayDeleteFromLargeMount(ctx context.Context, d project.Deleti
 // or if the user agrees. Otherwise, it describes the files that a fresh checkout may lack by design. A doubt protects them only if
 // canKeep is true, because it must not refuse a pipeline.
 func (c *Checkout) protectedFiles(ctx context.Context, d project.Deletion, canKeep bool) (string, error) {
-	name := project.MountName(d.Mount)
+	name, d := project.MountName(d.Mount), c.Project.WithoutRepository(d)
 	ignored, err := c.Project.Ignored(ctx, d)
 	if err == nil && d.Count > len(d.Names) {
 		err = errors.New("they are too many to be listed")

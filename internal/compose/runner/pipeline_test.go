@@ -5,6 +5,7 @@ package runner
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -324,5 +325,36 @@ func TestRebuildDeletesNothingFromAMountThatTheGuestHasWritten(t *testing.T) {
 		p.checkOut(withServices(servesSite, "", ".gitignore", "/site", "site/app-2.js", ballast))
 		require.Equal(p.t, large, p.tryToDeploy(checkout.Instructions{}, false) == nil)
 		p.requireMounted("site", "app-1.js", "upload")
+	})
+}
+
+func TestMountLeavesOutTheRepositoryOfItsCheckout(t *testing.T) {
+	inBothSizes(t, func(p *pipeline, ballast string, _ bool) {
+		p.checkOut(withServices(`web: {image: "app:1", volumes: ["./:/app", "./wiki:/wiki", "db:/db"]}`, "db: {}",
+			".gitignore", "config", "ballast", ballast, "repos/app/.git/HEAD", "data", "wiki/.git/HEAD", "data"))
+		require.NoError(p.t, errors.Join(os.Remove(p.dir+"/.git"), os.Rename(p.git+"/.git", p.dir+"/.git")))
+		own := []string{"compose.yaml", ".gitignore", "ballast", "repos/app/.git/HEAD", "wiki/.git/HEAD"}
+		p.requireDeployed(checkout.Instructions{Imports: []string{"db=" + p.dir}})
+		p.requireMounted("", own...)
+		require.FileExists(p.t, p.Path("/volumes/compose_db/.git/HEAD"), "an import keeps everything")
+
+		p.put(p.dir+"/.git/FETCH_HEAD", "fetched")
+		p.requireDeployed(checkout.Instructions{})
+		require.Equal(p.t, rollout.Unchanged, p.rollout.State)
+	})
+}
+
+func TestUpdateRemovesARepositoryThatWasUploaded(t *testing.T) {
+	inBothSizes(t, func(p *pipeline, ballast string, _ bool) {
+		file := withServices(`web: {image: "app:1", volumes: ["..:/app"]}`, "")["compose.yaml"]
+		p.checkOut(map[string]string{"a/compose.yaml": file, "b/compose.yaml": file, "b/.gitignore": "config", "ballast": ballast})
+		top := p.dir
+		require.NoError(p.t, exec.Command("git", "init", "--quiet", top+"/b").Run())
+		p.dir = top + "/a" // The other repository is only data for this project.
+		p.requireDeployed(checkout.Instructions{})
+		require.FileExists(p.t, p.Path(project.Root, "parent-1/b/.git/config"))
+		p.dir = top + "/b"
+		p.requireDeployed(checkout.Instructions{})
+		require.NoDirExists(p.t, p.Path(project.Root, "parent-1/b/.git"))
 	})
 }

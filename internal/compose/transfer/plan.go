@@ -90,7 +90,10 @@ func (p *plan) planUnlisted(t *project.Target, index []copiedFile, listed map[st
 	var lacking []string
 	for i := range index {
 		e := index[i]
-		if losesFile(&e, listed[e.Path]) {
+		if listed[e.Path] == nil && t.IsInRepository(e.Path) { // It must go even if the mount keeps its other files.
+			e.Action = deleteFile
+			p.Changed++
+		} else if losesFile(&e, listed[e.Path]) {
 			lacking = append(lacking, e.Path)
 		}
 		if listed[e.Path] != nil {

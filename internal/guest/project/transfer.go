@@ -61,6 +61,8 @@ type Target struct {
 	// Path is that of a mount below Root. Nested has the other mounts in it, relative to it.
 	Path   string   `json:"path,omitempty"`
 	Nested []string `json:"nested,omitempty"`
+	// Repositories has the paths in a mount at which the project's checkout can have its own .git, with the history and the tokens of a CI job.
+	Repositories []string `json:"repositories,omitempty"`
 	// MinSize is how many bytes the mount had at least when it became a target.
 	MinSize int64 `json:"minSize,omitempty"`
 	// Volume is the name of a volume in Docker, and VolumeKey is its name in the Compose file.
@@ -97,8 +99,15 @@ func (t *Target) IsNested(name string) bool {
 	return slices.ContainsFunc(t.Nested, func(nested string) bool { return Within(name, nested) })
 }
 
+// IsInRepository reports whether a path in the target belongs to one of Repositories.
+func (t *Target) IsInRepository(name string) bool {
+	return slices.ContainsFunc(t.Repositories, func(dir string) bool { return Within(name, dir) })
+}
+
 // Omits reports whether a deploy leaves out a path in the target. The Finder of macOS changes .DS_Store whenever it shows a directory.
-func (t *Target) Omits(name string) bool { return t.IsNested(name) || path.Base(name) == ".DS_Store" }
+func (t *Target) Omits(name string) bool {
+	return t.IsNested(name) || t.IsInRepository(name) || path.Base(name) == ".DS_Store"
+}
 
 // Describe names the target in a message.
 func (t *Target) Describe() string {
