@@ -35,7 +35,7 @@ const (
 
 // Settings are the choices that last from one deploy to the next.
 type Settings struct {
-	// Pull is a token. A new one makes the guest pin every image again.
+	// Pull is a token. A new one from project.NewPullToken makes the guest pin images again.
 	Pull string `json:"pull,omitempty"`
 	// Skipped lists the mounts whose contents are not uploaded, as the Compose file names them.
 	Skipped []string `json:"skipped,omitempty"`

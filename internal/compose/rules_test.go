@@ -52,8 +52,7 @@ func TestWarningsOfWhatAGuestCannotDo(t *testing.T) {
 	for attributes, want := range map[string]string{
 		`ports: ["25:25"]`:            "cannot reach it by SMTP",
 		`ports: ["80:80", "443:443"]`: "cannot obtain its own certificates",
-		"networks: [shared]}\nnetworks: {shared: {external: true}": "external network shared .* other projects",
-		"pull_policy: always": "stays pinned",
+		"networks: [shared]}\nnetworks: {shared: {external: true}":                           "external network shared .* other projects",
 		"stop_grace_period: 70s, depends_on: [db]}\n  db: {image: db, stop_grace_period: 1m": "can take 2m10s to stop",
 		"stop_grace_period: 2m}\n  db: {image: db, stop_grace_period: 2m":                    "^$",
 	} {

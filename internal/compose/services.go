@@ -24,6 +24,8 @@ type service struct {
 	replicas int
 	image    reference.Named
 	platform string
+	// alwaysPulled is true if the pull_policy is always, or an interval such as daily.
+	alwaysPulled bool
 	// targets are the paths at which the service mounts something. It is nil if the service has several containers,
 	// or if only the runner knows which volumes it inherits.
 	targets []string
@@ -111,9 +113,7 @@ func (p *Project) translateService(c types.ServiceConfig) (types.ServiceConfig, 
 		return c, s, fmt.Errorf("invalid image %q: use NAME:TAG, and set the variables that it contains", c.Image)
 	}
 	s.image = reference.TagNameOnly(s.image)
-	if !slices.Contains([]string{"", types.PullPolicyMissing, types.PullPolicyIfNotPresent}, c.PullPolicy) {
-		p.warnf("the image of the service %s stays pinned despite its pull_policy; to update it, deploy with --pull", c.Name)
-	}
+	s.alwaysPulled = !slices.Contains([]string{"", types.PullPolicyMissing, types.PullPolicyIfNotPresent}, c.PullPolicy)
 	c.Build, c.Develop, c.PullPolicy, c.PullRefreshAfter = nil, nil, "", ""
 	boundLog(c.Logging)
 	declared := sets.KeySet(c.Environment)
@@ -126,6 +126,17 @@ func (p *Project) translateService(c types.ServiceConfig) (types.ServiceConfig, 
 	}
 	_, err = encode(&types.Project{Services: types.Services{c.Name: c}})
 	return c, s, err
+}
+
+// AlwaysPulled returns the images that each deploy must pull, because the pull_policy of an active service asks for that.
+func (p *Project) AlwaysPulled() []string {
+	images := sets.New[string]()
+	for _, s := range p.services {
+		if s.alwaysPulled {
+			images.Insert(reference.FamiliarString(s.image))
+		}
+	}
+	return sets.List(images)
 }
 
 // boundLog limits a log that Docker would keep for ever. The guest's default driver is local, which has limits.

@@ -84,6 +84,15 @@ func (c *Checkout) Pack(ctx context.Context, plan func(context.Context) error) (
 	return c.Project.Bundle(settings)
 }
 
+// ApplyPullPolicies returns a revision that also pulls the images whose pull_policy asks for that. It returns nil if there are none, or if
+// the project is new, because its first guest pulls them anyway, or gets them from a backup.
+func (c *Checkout) ApplyPullPolicies(packed *compose.Bundle) (*compose.Bundle, error) {
+	if c.Project == nil || !c.Exists || len(c.Project.AlwaysPulled()) == 0 {
+		return nil, nil
+	}
+	return packed.WithPull(project.NewPullToken(c.Project.AlwaysPulled()...))
+}
+
 func (c *Checkout) settings() (settings compose.Settings, _ error) {
 	if c.Deployed != nil {
 		settings = c.Deployed.Settings

@@ -34,7 +34,7 @@ func (u *ProjectUpdate) updateInPlace(ctx context.Context, guest *v1alpha1.Compu
 	u.publish(ctx, p.stored.Guest())
 	switch {
 	case r.State == rollout.Unchanged && err == nil:
-		if r.Kind == project.Pull {
+		if r.Kind == project.Pull || r.HasPullPolicy() { // With the new token, the guest would pull again without a backup.
 			u.Secret = p.deployed
 		}
 		err = p.save(ctx, u.Secret)

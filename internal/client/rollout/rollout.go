@@ -70,6 +70,8 @@ type Rollout struct {
 	// Deployed is the present Secret, which Run keeps up to date.
 	Deployed, Wanted project.Secret
 	Routes           []project.Route
+	// WithoutPull is set if a Deploy pulls images because of their pull_policy. It identifies the Secret that would otherwise be wanted.
+	WithoutPull project.SecretID
 
 	// OtherFailure describes a failing check that the user has added to the project, or is empty.
 	OtherFailure string
@@ -102,7 +104,7 @@ func (r *Rollout) Run(ctx context.Context) error {
 	if err := r.cancelEarlier(ctx); err != nil {
 		return err
 	}
-	unchanged := r.Deployed.ID() == r.Wanted.ID() && len(r.Files.Replacements()) == 0
+	unchanged := r.Deployed.ID() == cmp.Or(r.WithoutPull, r.Wanted.ID()) && len(r.Files.Replacements()) == 0
 	for r.State = first(r.Kind, unchanged); steps[r.State] != nil; r.State = next(r.State, r.facts) {
 		if err := steps[r.State](ctx); err != nil {
 			return err
@@ -211,8 +213,15 @@ func (r *Rollout) observe(ctx context.Context) error {
 			r.Project.Warn(warning)
 		}
 	}
+	// If the files are unchanged and the project works, only the pull remains. Otherwise, the deploy must also start the services.
+	if r.HasPullPolicy() && r.works && r.recorded != projectreport.Watching {
+		r.kind = project.Pull
+	}
 	return nil
 }
+
+// HasPullPolicy reports whether a Deploy pulls images because of their pull_policy.
+func (r *Rollout) HasPullPolicy() bool { return r.WithoutPull != project.SecretID{} }
 
 func (r *Rollout) resume(ctx context.Context) error {
 	r.Project.Warn("an earlier run has not finished watching its update, so this run continues the watch")
@@ -231,8 +240,8 @@ func (r *Rollout) stage(ctx context.Context) error {
 		return err
 	}
 	err := r.requirePlan(ctx, project.Request{
-		Operation: project.Stage, Secret: r.Wanted, Kind: r.Kind, Pull: r.Pull, Retry: r.Retry, Unattended: r.Unattended, Routes: r.Routes,
-		Replacements: r.Files.Replacements(),
+		Operation: project.Stage, Secret: r.Wanted, Kind: r.kind, Pull: r.Pull || r.HasPullPolicy(), Retry: r.Retry, Unattended: r.Unattended,
+		Routes: r.Routes, Replacements: r.Files.Replacements(),
 	})
 	if err != nil {
 		return err
@@ -271,7 +280,7 @@ func (r *Rollout) backUp(ctx context.Context) (err error) {
 	return ctx.Err()
 }
 
-func (r *Rollout) update(ctx context.Context) error { return r.switchTo(ctx, r.Wanted, r.Kind) }
+func (r *Rollout) update(ctx context.Context) error { return r.switchTo(ctx, r.Wanted, r.kind) }
 
 func (r *Rollout) revert(ctx context.Context) error {
 	r.Project.Warn("the update has failed, so the project returns to the revision that ran before")

@@ -47,6 +47,7 @@ func (s State) IsResult() bool {
 
 // facts is what the steps have found so far.
 type facts struct {
+	// kind is that of the options, unless a Deploy has found that it only needs to pull.
 	kind                   project.Kind
 	unattended, resumeOnly bool
 	// works says whether the revision has worked at the last check, start or watch.

@@ -48,7 +48,7 @@ func newDeploy(f *factory, s Streams) *cobra.Command {
 		Long: "Create or update a guest from a Docker Compose project. The files and the default NAME are found as docker compose finds them. " +
 			"The project goes into the Secret NAME-compose, and the Infra NAME runs it with backups and a check.\n\n" +
 			"An update pulls or builds the images in the guest, shows its plan, takes a backup, and only then changes anything. " +
-			"Pulled images stay pinned until you change their references or use --pull. A build uses the current base images. " +
+			"Pulled images stay pinned until you change their references or use --pull, unless a service has pull_policy: always. A build uses the current base images. " +
 			"If a flag for the guest, the profiles, the builds, the registry or the mounts is omitted, it keeps its value. A new size, host or port moves the project " +
 			"to a new guest after the update.\n\nIf you press Ctrl-C or --timeout expires, an update that has begun continues.",
 		Example: "  kubectl infra deploy\n  kubectl infra deploy blog -f compose.yaml -f compose.prod.yaml --env-file prod.env --memory 2Gi\n" +

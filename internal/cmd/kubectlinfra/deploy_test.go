@@ -69,6 +69,10 @@ func TestDeployWithoutAGuest(t *testing.T) {
 	require.Equal(t, v1alpha1.SecretReference{Namespace: "default", Name: "blog-compose"}, first.Spec.Secrets[0].SecretRef)
 	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run")...).out, "blog unchanged (dry run)")
 
+	write("web: {image: nginx, pull_policy: always}")
+	apply("")
+	require.Contains(t, p.do(t.Context(), strings.Fields(deploy+" --dry-run")...).out, "blog updated (dry run)", "the tag may have moved")
+
 	env := filepath.Join(filepath.Dir(file), ".env")
 	require.NoError(t, os.WriteFile(env, []byte("KEY=value"), 0o600))
 	write(`web: {image: nginx, environment: {KEY: "${KEY}"}}`)

@@ -2,7 +2,6 @@ package kubectlinfra
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -46,7 +45,7 @@ func (r *deployRun) pack(ctx context.Context) error {
 		}
 	}
 	if !r.pull {
-		return nil
+		return r.applyPullPolicies(bundle, credentials)
 	}
 	if r.project == nil && bundle.Builds() {
 		r.warn("the built images keep their base images, because a build requires the project's directory")
@@ -54,11 +53,19 @@ func (r *deployRun) pack(ctx context.Context) error {
 	if r.project == nil || r.stored.Has(r.update.Secret) && !r.update.Rollout.Files.HasInstructions() {
 		r.update.Rollout.Kind = project.Pull
 	}
-	if bundle, err = bundle.WithPull(rand.Text()); err != nil {
+	if bundle, err = bundle.WithPull(project.NewPullToken()); err != nil {
 		return err
 	}
 	r.update.Secret = bundle.Secret(credentials)
 	return nil
+}
+
+func (r *deployRun) applyPullPolicies(packed *compose.Bundle, credentials project.Credentials) error {
+	pulling, err := r.checkout.ApplyPullPolicies(packed)
+	if pulling != nil && err == nil {
+		r.update.Rollout.WithoutPull, r.update.Secret = project.SecretOf(r.update.Secret).ID(), pulling.Secret(credentials)
+	}
+	return err
 }
 
 // bundle returns the revision to deploy, with the pins of the deployed one.

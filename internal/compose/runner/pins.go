@@ -125,24 +125,30 @@ func (f files) retireToken() {
 func (r *Runner) inheritPins(v *revision, log io.Writer) error {
 	token := statedir.Text(v.file(tokenFile))
 	unknownToken := token != "" && token != statedir.Text(r.State(active, tokenFile)) && !slices.Contains(r.usedTokens(), token)
-	if unknownToken && token != r.firstToken() {
-		return nil
-	}
+	pulls := unknownToken && token != r.firstToken()
 	inherited := r.inheritedPins(v)
 	pins, err := r.earlierPins()
 	if err != nil {
 		return err
 	}
-	if unknownToken && len(v.pins)+len(inherited) == 0 && len(pins) > 0 {
+	if unknownToken && !pulls && len(v.pins)+len(inherited) == 0 && len(pins) > 0 {
 		warn(log, []string{"the project starts with the images of its backup; to use newer ones, deploy with --pull when it runs"})
 	}
 	maps.Copy(pins, inherited)
 	for _, s := range v.services {
+		if pulls && v.selects(s.image) {
+			continue
+		}
 		if pin := pins[s.image]; pin != "" && v.pins[s.image] == "" {
 			v.pins[s.image] = pin
 		}
 	}
 	return nil
+}
+
+// selects reports whether the revision's token applies to an image.
+func (v *revision) selects(image string) bool {
+	return project.TokenSelects(statedir.Text(v.file(tokenFile)), image)
 }
 
 // earlierPins returns the newest pin of each image in the data. A backup from the middle of a failed update has rejected

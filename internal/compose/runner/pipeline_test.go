@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -30,6 +31,8 @@ type pipeline struct {
 	*laptop
 	// git is the directory .git of every checkout.
 	git string
+	// watchFor is the value of --rollback-on-failure.
+	watchFor time.Duration
 }
 
 func newPipeline(t *testing.T) *pipeline {
@@ -57,7 +60,7 @@ func (p *pipeline) checkOut(files map[string]string) {
 // tryToDeploy deploys the checkout. With dryRun, it only previews.
 func (p *pipeline) tryToDeploy(flags checkout.Instructions, dryRun bool) error {
 	ctx := p.t.Context()
-	defer p.begin(rollout.Options{Kind: project.Deploy})()
+	defer p.begin(rollout.Options{Kind: project.Deploy, Watch: p.watchFor})()
 	p.history, p.rollout.Files = nil, filecopy.Copy{User: p.laptop}
 	c := &checkout.Checkout{Instructions: flags, Files: &p.rollout.Files}
 	c.Deployed, _ = compose.Open(p.rollout.Deployed.Archive) // A new project has none.
@@ -70,6 +73,11 @@ func (p *pipeline) tryToDeploy(flags checkout.Instructions, dryRun bool) error {
 	bundle, err := c.Pack(ctx, func(ctx context.Context) error { return p.rollout.PlanFiles(ctx, dryRun) })
 	if err != nil {
 		return err
+	}
+	pulling, err := c.ApplyPullPolicies(bundle)
+	require.NoError(p.t, err)
+	if pulling != nil {
+		p.rollout.WithoutPull, bundle = project.SecretOf(bundle.Secret(project.Credentials{})).ID(), pulling
 	}
 	p.onReview = func(plan *project.Plan) error { return c.Review(ctx, plan) }
 	switch p.rollout.Wanted = project.SecretOf(bundle.Secret(project.Credentials{})); {

@@ -97,6 +97,9 @@ func (r *Runner) fetchUnlessRejected(ctx context.Context, old, v *revision, cred
 		if s == nil || old.pins[image] == "" || old.pins[image] == pin {
 			return true
 		}
+		if !v.selects(image) {
+			return false
+		}
 		id := cmp.Or(p.Images[pin].ID, r.imageID(ctx, pin))
 		if same, err := r.tagNames(ctx, s, pin, id, credentials); err == nil {
 			return !same
@@ -111,7 +114,7 @@ func (r *Runner) fetchUnlessRejected(ctx context.Context, old, v *revision, cred
 		return nil, failure
 	}
 	for _, s := range v.services {
-		if p.skips(s.image, old) {
+		if v.selects(s.image) && p.skips(s.image, old) {
 			v.pins[s.image] = old.pins[s.image]
 			services = append(services, s.name)
 		}
