@@ -271,11 +271,22 @@ func (r *Rollout) backUp(ctx context.Context) (err error) {
 		}
 		return nil
 	}
+	return r.backUpBeforeRollback(ctx)
+}
+
+// backUpBeforeRollback only reports what the backup misses, because a rollback ends an outage.
+func (r *Rollout) backUpBeforeRollback(ctx context.Context) (err error) {
 	limited, cancel := context.WithTimeout(ctx, rollbackBackupTimeout)
 	defer cancel()
-	if r.Backup, err = r.Project.BackUp(limited, func() {}); err != nil {
-		r.Backup = ""
-		r.Project.Warn("the rollback continues without a new backup, because " + err.Error())
+	const consequence = "; the rollback continues, and until the next backup, the writes since the last backup are only in the guest"
+	switch r.Backup, err = r.Project.BackUp(limited, func() {}); {
+	case err == nil || ctx.Err() != nil:
+	case r.Backup != "":
+		r.Project.Warn("the backup before the rollback was stored, but " + err.Error())
+	case limited.Err() != nil:
+		r.Project.Warn("the backup did not finish within " + rollbackBackupTimeout.String() + consequence)
+	default:
+		r.Project.Warn(err.Error() + consequence)
 	}
 	return ctx.Err()
 }
