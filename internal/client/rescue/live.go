@@ -33,6 +33,8 @@ type Live struct {
 	*client.Client
 	// Progress receives the progress and the warnings of Await.
 	Progress *client.DataOptions
+	// ReplacesUnreachable is true if a guest that does not answer loses its disk. Observe then gives it more time.
+	ReplacesUnreachable bool
 
 	// Observe sets these fields.
 	repo   string

@@ -25,6 +25,11 @@ import (
 const (
 	// probeTimeout limits how long a recovery waits for a guest to answer.
 	probeTimeout = 5 * time.Second
+	// Before a guest is replaced, it gets attempts of slowProbeTimeout until it has been silent for silencePeriod.
+	slowProbeTimeout = 30 * time.Second
+	silencePeriod    = time.Minute
+	// probeInterval is the pause between those attempts.
+	probeInterval = 2 * time.Second
 	// maxProbes limits how many guests are probed at once.
 	maxProbes = 32
 	// reconcileTimeout limits how long a recovery waits for the controller to see the Infras.
@@ -117,18 +122,15 @@ func (l *Live) probe(ctx context.Context, f *recoverplan.Facts) error {
 	var probes errgroup.Group
 	probes.SetLimit(maxProbes)
 	for i, receipt := range receipts {
-		probes.Go(func() error {
-			limited, cancel := context.WithTimeout(ctx, probeTimeout)
-			defer cancel()
-			conn, err := guestclient.Dial(limited, guestclient.Config{Endpoint: receipt.Endpoint, HostKeys: receipt.HostKeys, Signer: signer, DialContext: l.DialGuest})
-			if failure, ok := errors.AsType[*remote.Error](err); ok && failure.Step != remote.StepGuest {
-				return failure // It says nothing about the guest.
+		probes.Go(func() (err error) {
+			timeout, until := probeTimeout, time.Now()
+			if l.ReplacesUnreachable && f.Replaceable(receipt) {
+				timeout, until = slowProbeTimeout, until.Add(silencePeriod)
 			}
-			answers[i] = err == nil || errors.Is(err, guestclient.ErrLogin)
-			if err == nil {
-				_ = conn.Close() // It has served its purpose.
-			}
-			return ctx.Err()
+			return wait.PollUntilContextCancel(ctx, probeInterval, true, func(ctx context.Context) (bool, error) {
+				answers[i], err = l.answers(ctx, receipt, signer, timeout)
+				return answers[i] || !time.Now().Before(until), err
+			})
 		})
 	}
 	err = probes.Wait()
@@ -137,4 +139,18 @@ func (l *Live) probe(ctx context.Context, f *recoverplan.Facts) error {
 		f.Answering[receipt.Key] = answers[i]
 	}
 	return err
+}
+
+// answers makes one attempt to reach a guest.
+func (l *Live) answers(ctx context.Context, receipt recovery.Receipt, signer ssh.Signer, timeout time.Duration) (bool, error) {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	conn, err := guestclient.Dial(limited, guestclient.Config{Endpoint: receipt.Endpoint, HostKeys: receipt.HostKeys, Signer: signer, DialContext: l.DialGuest})
+	if failure, ok := errors.AsType[*remote.Error](err); ok && failure.Step != remote.StepGuest {
+		return false, failure // It says nothing about the guest.
+	}
+	if err == nil {
+		_ = conn.Close() // It has served its purpose.
+	}
+	return err == nil || errors.Is(err, guestclient.ErrLogin), ctx.Err()
 }

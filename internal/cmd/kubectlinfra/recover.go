@@ -71,7 +71,7 @@ func newRecover(f *factory, s Streams) *cobra.Command {
 		"Use this if the earlier machine was stolen.")
 	flags.BoolVar(&o.rescue.IgnoreCapacity, "ignore-capacity", false, "Also request the guests for which this machine has no room, so that other hosts can take them.")
 	flags.BoolVar(&o.oldIsOff, "old-installation-is-off", false, "Confirm that the earlier installation is switched off for good, and agree to the plan.")
-	flags.BoolVar(&o.rescue.ReplaceUnreachable, "replace-unreachable", false, "Also replace the guests at other hosts that do not answer. "+
+	flags.BoolVar(&o.rescue.ReplaceUnreachable, "replace-unreachable", false, "Also replace the guests at other hosts that do not answer for a minute. "+
 		"Their writes since the newest backup are lost.")
 	flags.BoolVar(&o.rescue.ReportLost, "report-lost", false, "Tell your tenants that their guests on the earlier machine are lost. "+
 		"That also ends a guest whose disk returns.")
@@ -84,7 +84,7 @@ func (o *recoverOptions) run(ctx context.Context, f *factory) error {
 	if err != nil {
 		return err
 	}
-	r, live := &o.rescue, &rescue.Live{Client: c}
+	r, live := &o.rescue, &rescue.Live{Client: c, ReplacesUnreachable: o.rescue.ReplaceUnreachable}
 	r.Installation, r.Storage, r.Location, r.CompleteProject = live, c.Recovery(), secretRef(o.secret), compose.CompleteSecret
 	plan, err := o.plan(ctx)
 	if err != nil {

@@ -107,6 +107,11 @@ func (f *Facts) ToProbe() (receipts []recovery.Receipt) {
 	return slices.DeleteFunc(receipts, func(r recovery.Receipt) bool { return r.Endpoint == "" })
 }
 
+// Replaceable reports whether Options.ReplaceUnreachable applies to the guest of a receipt from ToProbe if it does not answer.
+func (f *Facts) Replaceable(r recovery.Receipt) bool {
+	return !r.Stopped && slices.ContainsFunc(f.History, func(g recovery.Rental) bool { return g.Receipt.Key == r.Key && !f.gone(g) })
+}
+
 // infra returns the Infra that the installation has, or nil.
 func (f *Facts) infra(name string) *v1alpha1.Infra {
 	for i := range f.Infras {
