@@ -16,8 +16,8 @@ spec:
     jqPathExpressions:
     - .spec | .. | select(. == false or . == "" or . == [])
   syncPolicy:
-    # Pruning ends guests, so it waits for your confirmation, after the rest of the sync. This requires Argo CD 3.4 or later.
-    syncOptions: [Prune=confirm, PruneLast=true]
+    # Pruning ends guests, so it waits for your confirmation. This requires Argo CD 3.4 or later.
+    syncOptions: [Prune=confirm]
     automated: {prune: true, selfHeal: true}
     # A sync that meets an outage is repeated until it succeeds, with the newest revision.
     # If the Application has a job, set limit to 0, because a retry runs a failed job again.

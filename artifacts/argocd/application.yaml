@@ -17,8 +17,6 @@ spec:
     - ServerSideApply=true
     # Pruning ends guests, so it waits for your confirmation. This requires Argo CD 3.4 or later.
     - Prune=confirm
-    # A prune that waits for confirmation must not delay the rest of the sync.
-    - PruneLast=true
     automated: {prune: true, selfHeal: true}
     # A sync that meets an outage is repeated until it succeeds, with the newest revision.
     # If the Application has a job, set limit to 0, because a retry runs a failed job again.

@@ -76,6 +76,15 @@ func TestExamplesReadBackUnchanged(t *testing.T) {
 	require.Greater(t, checked, 10)
 }
 
+// With PruneLast, a sync that prunes has two steps. Argo CD then waits for every Infra's health, and starts no other sync.
+func TestShippedApplicationsSyncInOneStep(t *testing.T) {
+	for _, name := range []string{"application.yaml", "application-kcp.yaml"} {
+		application, err := os.ReadFile("../../artifacts/argocd/" + name)
+		require.NoError(t, err)
+		require.NotContains(t, string(application), "PruneLast=true", name)
+	}
+}
+
 func TestManualShowsTheShippedApplication(t *testing.T) {
 	application, err := os.ReadFile("../../artifacts/argocd/application.yaml")
 	require.NoError(t, err)
