@@ -29,6 +29,9 @@ var (
 	// ErrUnauthorized means that the credentials are missing, wrong or revoked, or belong to
 	// another account.
 	ErrUnauthorized = errors.New("not authorized")
+	// ErrSecondFactor means that the main password is not enough for a login, because the account uses two-factor
+	// authentication. It wraps ErrUnauthorized.
+	ErrSecondFactor = fmt.Errorf("%w: the account uses two-factor authentication, so an app password is required", ErrUnauthorized)
 	// ErrTooLarge means that the record exceeds the PDS's size limit.
 	ErrTooLarge = errors.New("record too large")
 	// ErrInvalidRecord means that the record violates the data model, or that the PDS rejected its

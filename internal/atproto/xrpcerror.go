@@ -67,7 +67,7 @@ var namedErrors = map[string]error{
 	"AuthMissing":             ErrUnauthorized,
 	"AuthRequired":            ErrUnauthorized,
 	"AuthenticationRequired":  ErrUnauthorized,
-	"AuthFactorTokenRequired": ErrUnauthorized,
+	"AuthFactorTokenRequired": ErrSecondFactor,
 	"BadJwt":                  ErrUnauthorized,
 	"BadJwtSignature":         ErrUnauthorized,
 	"ScopeMissingError":       ErrUnauthorized,

@@ -87,6 +87,9 @@ func (c *Config) openSession(ctx context.Context, ids *atproto.DIDResolver, pass
 	}
 	options := atproto.LoginOptions{HTTP: ids.HTTP, Keys: atproto.NewKeys(ids, nil)}
 	client, err := atproto.Login(ctx, id.PDSEndpoint(), atproto.Credentials{Identifier: c.Account, Password: password}, options)
+	if errors.Is(err, atproto.ErrSecondFactor) {
+		return nil, errors.New("the account uses two-factor authentication, so its main password is not enough: create an app password in the account's settings and enter that, or use --oauth")
+	}
 	if errors.Is(err, atproto.ErrUnauthorized) {
 		return nil, fmt.Errorf("%.256s refused the password: create an app password in the account's settings, or use --oauth", id.PDSEndpoint())
 	}

@@ -1,10 +1,17 @@
 package standalone
 
 import (
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -67,6 +74,53 @@ func TestDataDirectoryAndBackupProtectTheAccount(t *testing.T) {
 	})
 	requireAppPassword()
 	requireRedirectedBackupIsPrivate(t, m)
+}
+
+func TestServiceNeverWorksWithAStoredMainPassword(t *testing.T) {
+	t.Parallel()
+	var watching atomic.Bool
+	var tokens sync.Map
+	m := newMachineAt(t, testpds.StartBehind(t, testpds.Options{}, func(pds http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if token := r.Header.Get("Authorization"); token != "" && watching.Load() && !strings.HasSuffix(r.URL.Path, ".createAppPassword") {
+				tokens.Store(token, nil)
+			}
+			pds.ServeHTTP(w, r)
+		})
+	}))
+	main := m.pds.Accounts[0].Password
+	require.NoError(t, m.setup(main, "--request"))
+	require.NoError(t, os.WriteFile(filepath.Join(m.data, credentialsDir, "password"), []byte(main), 0o600))
+	watching.Store(true)
+	m.start()
+
+	var scopes []string
+	for token := range tokens.Range {
+		payload, err := base64.RawURLEncoding.DecodeString(strings.Split(token.(string), ".")[1])
+		require.NoError(t, err)
+		var claims struct{ Scope string }
+		require.NoError(t, json.Unmarshal(payload, &claims))
+		scopes = append(scopes, claims.Scope)
+	}
+	require.Equal(t, []string{"com.atproto.appPass"}, slices.Compact(scopes))
+}
+
+func TestSetupNamesTheSecondFactor(t *testing.T) {
+	t.Parallel()
+	m := newMachineAt(t, testpds.StartBehind(t, testpds.Options{}, func(pds http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !strings.HasSuffix(r.URL.Path, ".createSession") {
+				pds.ServeHTTP(w, r)
+				return
+			}
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(http.StatusUnauthorized)
+			_, _ = io.WriteString(w, `{"error": "AuthFactorTokenRequired"}`)
+		})
+	}))
+	err := m.setup(m.pds.Accounts[0].Password, "--request")
+	require.ErrorContains(t, err, "two-factor authentication")
+	require.ErrorContains(t, err, "create an app password")
 }
 
 func requireRedirectedBackupIsPrivate(t *testing.T, m *machine) {

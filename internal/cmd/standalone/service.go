@@ -94,7 +94,7 @@ func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) 
 	}
 	defer func() { err = errors.Join(err, components.Controllers.Providers.Close()) }()
 	components.Controllers.Unavailable = space.problem.Load
-	components.Tasks = append(components.Tasks, space.run, (&reloader{path: cli.configPath(), applied: c}).run, c.replaceMainPassword)
+	components.Tasks = append(components.Tasks, space.run, (&reloader{path: cli.configPath(), applied: c}).run)
 	components.Ready = func(info installation.Info) {
 		if err := atomicfile.WritePrivate(c.path(endpointFile), []byte(info.Etcd)); err != nil {
 			klog.FromContext(ctx).Error(err, "Backups will fail while the service runs")
@@ -106,6 +106,7 @@ func serve(ctx context.Context, cli *cli, c *Config, out io.Writer) (err error) 
 	if err := in.StartStore(ctx); err != nil {
 		return err
 	}
+	c.replaceMainPassword(ctx)
 	return in.Serve(ctx, components)
 }
 

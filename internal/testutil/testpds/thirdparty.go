@@ -23,7 +23,7 @@ import (
 //   - If a record does not exist, sync.getRecord returns 404 without a proof.
 func StartOther(t testing.TB, o Options) *Server {
 	t.Helper()
-	return startBehind(t, o, func(pds http.Handler) http.Handler { return other{pds} })
+	return StartBehind(t, o, func(pds http.Handler) http.Handler { return other{pds} })
 }
 
 // StartPlain starts the embedded PDS behind a handler that imitates millipds:
@@ -33,10 +33,11 @@ func StartOther(t testing.TB, o Options) *Server {
 //   - If a record does not exist, repo.getRecord demands a token for the AppView.
 func StartPlain(t testing.TB, o Options) *Server {
 	t.Helper()
-	return startBehind(t, o, func(pds http.Handler) http.Handler { return plain{pds} })
+	return StartBehind(t, o, func(pds http.Handler) http.Handler { return plain{pds} })
 }
 
-func startBehind(t testing.TB, o Options, wrap func(http.Handler) http.Handler) *Server {
+// StartBehind starts the embedded PDS behind the handler that wrap returns.
+func StartBehind(t testing.TB, o Options, wrap func(http.Handler) http.Handler) *Server {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -178,7 +179,7 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 // StartWithoutSwap starts the embedded PDS behind a handler that ignores swapRecord, as cocoon does.
 func StartWithoutSwap(t testing.TB, o Options) *Server {
 	t.Helper()
-	return startBehind(t, o, func(pds http.Handler) http.Handler {
+	return StartBehind(t, o, func(pds http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			removeSwap(r, func(string) bool { return true })
 			pds.ServeHTTP(w, r)
