@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -42,6 +44,32 @@ func TestLongListsAreRefusedBeforeTheyAreProcessed(t *testing.T) {
 	e.must(t, request{method: http.MethodPatch, path: infras + "/web", kind: mergePatch, body: `{"metadata":{"labels":{` + list(1024, `"l%d":""`) + `}}}`})
 	oneMore := e.do(t, request{method: http.MethodPatch, path: infras + "/web", kind: mergePatch, body: `{"metadata":{"labels":{"last":""}}}`})
 	require.Contains(t, oneMore.failure.Message, "metadata.labels: Too many: 1025")
+}
+
+func TestDeletingACollectionSaysWhenItRunsOutOfTime(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, onEmbedded(t))
+	// The first deletion takes nine tenths of the request's time. If a busy machine needs more than the rest, the
+	// request itself times out, and the next attempt gets more time.
+	var a response
+	for attempt, timeout := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 8 * time.Second} {
+		for i := range 3 {
+			e.create(t, newInfra(fmt.Sprintf("web%d-%d", attempt, i), "mine"))
+		}
+		e.proxy.Set(testproxy.Fault{Kind: testproxy.Slow, Delay: timeout * 9 / 10}, "com.atproto.repo.deleteRecord")
+		a = e.do(t, request{method: http.MethodDelete, path: infras + "?timeout=" + timeout.String()})
+		e.proxy.Clear()
+		if strings.Contains(a.failure.Message, "repeat it") {
+			break
+		}
+	}
+	require.Equal(t, http.StatusGatewayTimeout, a.status)
+	require.Contains(t, a.failure.Message, "repeat it to delete the rest")
+	require.Equal(t, "1", a.header.Get("Retry-After"))
+	require.NotEmpty(t, decode[v1alpha1.InfraList](t, e.must(t, request{path: infras}).body).Items)
+
+	e.must(t, request{method: http.MethodDelete, path: infras})
+	require.Empty(t, decode[v1alpha1.InfraList](t, e.must(t, request{path: infras}).body).Items)
 }
 
 func TestFollowedAccountHasAnAllowance(t *testing.T) {

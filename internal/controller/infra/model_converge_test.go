@@ -132,13 +132,13 @@ func (m *model) checkSettled() {
 		if c := refused(d); c != nil {
 			m.invariants.fail("%s: nothing is refused any more, but the condition is %+v", k, c)
 		}
-		if keptAfterFailure(d) {
-			continue
-		}
-		if d.DeletionTimestamp != nil || d.Status.EndedAt != nil {
+		if d.DeletionTimestamp != nil || d.Status.EndedAt != nil && !keptAfterFailure(d) {
 			m.invariants.fail("%s is still there: deleted %s, ended %s", k, d.DeletionTimestamp, d.Status.EndedAt)
 		}
 		for _, c := range d.Spec.Contracts {
+			if d.Status.EndedAt != nil { // A job that is kept after its end has no guest.
+				c.State = v1alpha1.ContractReleased
+			}
 			if p := phaseOf(d, c.Name); !phaseMatchesState(c.State, p) {
 				m.invariants.fail("%s: %s is %s and %s", k, c.Name, c.State, p)
 			}
