@@ -27,15 +27,23 @@ var Conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 
 // EditContract saves an edit of one contract. It retries if only the deployment's status or other
 // contracts have changed, but fails if the contract differs from the one that the caller has read.
 func (c *Client) EditContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions) (*DataResult, error) {
-	return c.saveContract(ctx, g, edited, o, func(*metav1.ObjectMeta) {})
+	return c.saveContract(ctx, g, edited, o, func(*Deployment) {})
 }
 
-// RevertContract is like EditContract, for an edit that puts back the values of an earlier guest.
-func (c *Client) RevertContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions) (*DataResult, error) {
-	return c.saveContract(ctx, g, edited, o, compute.MarkRestored)
+// RevertContract is like EditContract, for an edit that puts back the values of an earlier guest. If the edit
+// includes private scripts, the same write makes a public deployment private.
+func (c *Client) RevertContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, privateScripts []string, o *DataOptions) (*DataResult, error) {
+	return c.saveContract(ctx, g, edited, o, func(d *Deployment) {
+		if len(privateScripts) > 0 && d.Spec.Record != nil {
+			compute.KeepPrivate(d.Meta, d.Spec, privateScripts)
+		}
+		if o.DryRun != "client" {
+			compute.MarkRestored(d.Meta)
+		}
+	})
 }
 
-func (c *Client) saveContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions, mark func(*metav1.ObjectMeta)) (*DataResult, error) {
+func (c *Client) saveContract(ctx context.Context, g DeclaredGuest, edited *v1alpha1.Contract, o *DataOptions, complete func(*Deployment)) (*DataResult, error) {
 	d, read := g.Deployment, g.Deployment.Declared(g.Contract)
 	result := &DataResult{Deployment: d, Changed: !equality.Semantic.DeepEqual(read, edited)}
 	if !result.Changed {
@@ -51,10 +59,10 @@ func (c *Client) saveContract(ctx context.Context, g DeclaredGuest, edited *v1al
 		}
 		result.Deployment = view.AsDeployment(d.Object.DeepCopyObject())
 		*result.Deployment.Declared(g.Contract) = *edited
+		complete(result.Deployment)
 		if o.DryRun == "client" {
 			return nil
 		}
-		mark(result.Deployment.Meta)
 		patch, err := Diff(d, result.Deployment)
 		if err != nil {
 			return err

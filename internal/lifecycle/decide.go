@@ -178,6 +178,7 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 		s.replace(&r)
 		s.syncChecks(&r)
 		s.syncStopByDefault(&r)
+		s.notePublication(&r)
 		s.syncData(&r)
 		s.describeSuccessor(&r)
 		s.syncPower(&r)

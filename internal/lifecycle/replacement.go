@@ -24,7 +24,7 @@ func (s step) exchanged() step {
 		return s.swapped()
 	case s.moves() && s.endsFirst():
 		// If an earlier successor never worked, an abort still returns to the last guest that did.
-		s.data.Previous = cmp.Or(s.data.Previous, compute.AsPrevious(s.current, s.Deployment.contract(s.name)))
+		s.data.Previous = cmp.Or(s.data.Previous, s.asPrevious())
 		return s.swapped()
 	}
 	return s

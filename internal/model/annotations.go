@@ -21,6 +21,13 @@ const AnnotationDropDamagedBackups = "infra.socialweb.computer/drop-damaged-back
 // The server then refuses only an invalid spec, and does not take the write for a choice to publish. It does not store the annotation.
 const AnnotationRestored = "infra.socialweb.computer/restored"
 
+// AnnotationScriptsPublished is "true" on the ComputeContract of a private deployment once a record has contained its scripts.
+const AnnotationScriptsPublished = "infra.socialweb.computer/scripts-published"
+
+// AnnotationPrivateScripts lists the digests of the scripts because of which an abort has made a deployment private. The
+// server refuses to publish them, because a manifest that omits a script does not remove it.
+const AnnotationPrivateScripts = "infra.socialweb.computer/private-scripts"
+
 // AnnotationStopByDefault is "true" on a ComputeContract whose onPowerOff is Stop only because its contract names no policy,
 // and "false" if the contract names one. If it is absent, the default for that guest is Release.
 const AnnotationStopByDefault = "infra.socialweb.computer/stop-by-default"

@@ -48,6 +48,26 @@ func (s *Server) tombstones() etcdstore.Documents[tombstone] {
 func (s *Server) KeepTombstone(ctx context.Context, obj, old runtime.Object) error {
 	is, was := obj.(*v1alpha1.Infra), old.(*v1alpha1.Infra)
 	s.keepLosses(ctx, is, was)
+	if err := s.storeTombstone(ctx, is, was); err != nil || was.Spec.Record == nil || is.Spec.Record != nil {
+		return err
+	}
+	return s.makeTombstonesPrivate(ctx, was)
+}
+
+// makeTombstonesPrivate keeps an undelete from publishing an Infra that has become private since its guests ended.
+func (s *Server) makeTombstonesPrivate(ctx context.Context, infra *v1alpha1.Infra) error {
+	all, err := s.listTombstones(ctx, workspaceOf(ctx)+"/"+infra.Name+"/")
+	for _, d := range all {
+		compute.MakePrivate(&d.Value.Manifest.Spec)
+		if err := s.tombstones().Replace(ctx, d.Name, d.Value); err != nil {
+			return apierrors.NewServiceUnavailable("failed to update the Infra's tombstone: " + err.Error())
+		}
+	}
+	return err
+}
+
+// storeTombstone stores a tombstone if an update ends guests whose disks are kept.
+func (s *Server) storeTombstone(ctx context.Context, is, was *v1alpha1.Infra) error {
 	t := tombstone{Awards: map[string]string{}, Deleted: was.DeletionTimestamp != nil, CreatedAt: s.Clock.Now()}
 	var longest int32
 	for _, g := range was.Status.Guests {

@@ -195,7 +195,8 @@ func AbortMove(ctx context.Context, c *client.Client, g client.DeclaredGuest, o 
 	if len(fields) > 0 {
 		reverts = " It reverts " + strings.Join(fields, ", ") + " in the contract."
 	}
-	if err := o.ConfirmChange(ctx, "This ends the new guest of %s, whose writes are lost.%s", g, reverts); err != nil {
+	private := privateScripts(p, edited, compute.ScriptsPublished(p.Current, p.Deployment.Spec.Record != nil))
+	if err := o.ConfirmChange(ctx, "This ends the new guest of %s, whose writes are lost.%s", g, reverts+unpublishes(p, private)); err != nil {
 		return nil, err
 	}
 	// The annotation comes first. The new guest can become Active at any moment, and an edit does not stop it then.
@@ -204,11 +205,11 @@ func AbortMove(ctx context.Context, c *client.Client, g client.DeclaredGuest, o 
 			return nil, err
 		}
 	}
-	result, err := c.RevertContract(ctx, g, edited, o)
+	result, err := c.RevertContract(ctx, g, edited, private, o)
 	if err != nil {
 		return nil, fmt.Errorf("the contract was not reverted, so run the command again: %w", err)
 	}
-	warnReverted(o, fields)
+	warnReverted(o, p, result, fields)
 	result.Changed = true
 	return result, awaitResult(ctx, c, g.Contract, result, o, func(now *client.GuestPair) (client.Progress, error) { return abortOf(now, p) })
 }
@@ -223,12 +224,6 @@ func instructAbort(ctx context.Context, o *client.DataOptions, old *v1alpha1.Com
 		return err
 	}
 	return o.Instruct(ctx, old, v1alpha1.AnnotationForceMove, string(next.UID))
-}
-
-func warnReverted(o *client.DataOptions, fields []string) {
-	if len(fields) > 0 {
-		o.Warn("reverted " + strings.Join(fields, ", ") + " to the values of the old guest; if you have a manifest, revert it too")
-	}
 }
 
 // abortOf describes an aborted move. The second argument is the state before the abort.

@@ -138,15 +138,16 @@ func returnToPrevious(ctx context.Context, c *client.Client, p *client.GuestPair
 	if edited.Data.From != previous.Backup { // Otherwise an earlier command has started this abort.
 		edited.Data.From, edited.Data.RestoreToken = previous.Backup, rand.Text()
 	}
-	if err := o.ConfirmChange(ctx, "The old guest of %s has ended. This ends the new guest, whose writes are lost, and requests one like the old guest with backup %s.",
-		p, view.ShortID(previous.Backup)); err != nil {
+	private := privateScripts(p, edited, previous.ScriptsPublished)
+	if err := o.ConfirmChange(ctx, "The old guest of %s has ended. This ends the new guest, whose writes are lost, and requests one like the old guest with backup %s.%s",
+		p, view.ShortID(previous.Backup), unpublishes(p, private)); err != nil {
 		return nil, err
 	}
-	result, err := c.RevertContract(ctx, p.DeclaredGuest, edited, o)
+	result, err := c.RevertContract(ctx, p.DeclaredGuest, edited, private, o)
 	if err != nil {
 		return nil, err
 	}
-	warnReverted(o, fields)
+	warnReverted(o, p, result, fields)
 	o.StopFirst = true
 	return result, awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) { return restoreOf(p, edited.Data) })
 }

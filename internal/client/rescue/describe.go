@@ -125,6 +125,12 @@ func (p *Plan) Notes(now time.Time, hostOf func(recovery.Rental) string) (notes 
 	if slices.ContainsFunc(p.facts.Backups, func(b recoverplan.Backup) bool { return b.Time.IsZero() }) {
 		cause = "may belong to the backups above that cannot be opened"
 	}
+	for _, step := range p.Steps {
+		wasPublic := func(item recoverplan.Item) bool { return item.Name == step.Name && item.Manifest.Spec.Record != nil }
+		if step.Action == recoverplan.CreateInfra && slices.ContainsFunc(p.Items, wasPublic) {
+			notes = append(notes, fmt.Sprintf("%s returns as a private Infra, because this installation finds no record of it. To publish it again, set spec.private to false.", step.Name))
+		}
+	}
 	for _, r := range p.Lost {
 		notes = append(notes, fmt.Sprintf("A guest that you requested %s is gone and %s. Its award %s will be released.", ago(now, r.CreatedAt), cause, printable.Quote(r.Key)))
 	}

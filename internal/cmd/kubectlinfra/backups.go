@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestdata"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/secretoutput"
@@ -100,6 +101,9 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) err
 		if answer.Manifest == nil {
 			return cmp.Or(err, fmt.Errorf("no backup of %s has a manifest: take a new backup, or use kubectl infra create NAME --data PATH --from %[1]s@latest", r))
 		}
+		if err := o.keepUnpublished(ctx, c, answer.Manifest); err != nil {
+			return err
+		}
 		o.warnOfSecrets(answer.Manifest)
 		return o.encode(answer.Manifest, cmp.Or(o.output, "yaml"))
 	}
@@ -117,6 +121,21 @@ func (o *backupsOptions) run(ctx context.Context, f *factory, args []string) err
 		fmt.Fprintf(o.Err, "No backups found. To take one, run: kubectl infra backup %s\n", strings.Join(args, " "))
 	}
 	return o.printTable(list)
+}
+
+// keepUnpublished makes a public manifest private unless its Infra still has a record. The user can have withdrawn that
+// record since the backup.
+func (o *backupsOptions) keepUnpublished(ctx context.Context, c *client.Client, manifest *v1alpha1.Infra) error {
+	if manifest.Spec.Record == nil {
+		return nil
+	}
+	d, err := c.Deployment(ctx, client.Target{Kind: client.Infras, Name: manifest.Name})
+	if client.IsAbsent(err) || err == nil && d.Spec.Record == nil {
+		compute.MakePrivate(&manifest.Spec)
+		fmt.Fprintln(o.Err, "Warning: the manifest is private, because the Infra no longer has a record. To publish it again, set spec.private to false.")
+		return nil
+	}
+	return err
 }
 
 // warnOfSecrets names the Secrets without which a manifest gets no guest.

@@ -1,6 +1,7 @@
 package kubectlinfra
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -45,6 +47,18 @@ func TestGuestData(t *testing.T) {
 	clone := p.do(t.Context(), "create", "copy", "--from", "db@"+id, "-q")
 	require.Equal(t, result{out: "infra.socialweb.computer/copy created\n"}, clone)
 	require.Equal(t, "first", read("copy"))
+
+	// The newest backup has a public manifest, although the Infra has become private since.
+	p.change(t, "copy", func(o *v1alpha1.Infra) { o.Spec.Private = new(false) })
+	testwait.Until(t, "a backup with the public manifest", func() error {
+		p.run(t, "backup", "copy")
+		if manifest := p.run(t, "backups", "copy", "--manifest"); !strings.Contains(manifest, "private: false") {
+			return errors.New(manifest)
+		}
+		return nil
+	})
+	p.change(t, "copy", func(o *v1alpha1.Infra) { o.Spec.Private = new(true) })
+	require.Contains(t, p.run(t, "backups", "copy", "--manifest"), "private: true")
 
 	write("last")
 	p.run(t, "delete", "db")

@@ -38,6 +38,8 @@ func TestDataCommands(t *testing.T) {
 		"backups":       testBackups,
 		"move":          testMove,
 		"move --abort":  testAbortMove,
+		"private abort": testAbortKeepsScriptsPrivate,
+		"public abort":  testAbortKeepsAPublicInfraPublic,
 		"refusals":      testDataRefusals,
 		"restore":       testRestore,
 		"clone":         testClone,
@@ -77,16 +79,20 @@ func (p plugin) dataGuest(t *testing.T, name string) dataGuest {
 }
 
 // addGuest creates a ComputeContract, and returns its entry for the Infra's status.
-func (g dataGuest) addGuest(t *testing.T, which, host string, role v1alpha1.DataRole, generation int64) []v1alpha1.ContractRequest {
+func (g dataGuest) addGuest(t *testing.T, which, host string, role v1alpha1.DataRole, generation int64, changes ...func(*v1alpha1.ComputeContract)) []v1alpha1.ContractRequest {
 	t.Helper()
 	o := g.get(t, g.name)
-	cc, err := g.Client.SocialwebV1alpha1().ComputeContracts().Create(t.Context(), &v1alpha1.ComputeContract{
+	cc := &v1alpha1.ComputeContract{
 		ObjectMeta: metav1.ObjectMeta{
 			Name: g.name + "-" + which, Labels: map[string]string{v1alpha1.LabelName: g.name, v1alpha1.LabelContract: "db"},
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(o, v1alpha1.SchemeGroupVersion.WithKind("Infra"))},
 		},
 		Spec: v1alpha1.ComputeContractSpec{Data: o.Spec.Contracts[0].Data, Backup: &v1alpha1.BackupLocation{Repository: g.name + "/db"}, DataRole: role},
-	}, metav1.CreateOptions{})
+	}
+	for _, change := range changes {
+		change(cc)
+	}
+	cc, err := g.Client.SocialwebV1alpha1().ComputeContracts().Create(t.Context(), cc, metav1.CreateOptions{})
 	require.NoError(t, err)
 	g.status(t, which, func(s *v1alpha1.ComputeContractStatus) {
 		s.Phase, s.Winner, s.Receipt = v1alpha1.ComputeHeld, host, &v1alpha1.ContractReceipt{URI: "at://" + host + "/computer.socialweb.market.receipt/3k"}

@@ -179,6 +179,8 @@ func (p *Plan) declare(f *Facts, item *Item) {
 	case existing == nil:
 		step.Action, step.Infra = CreateInfra, item.Manifest.DeepCopy()
 		compute.StageManifest(step.Infra)
+		// A record would have appeared as an Infra. The user can have withdrawn it since the last backup.
+		compute.MakePrivate(&step.Infra.Spec)
 	case lacksPrivateFields(existing):
 		step.Action, step.Infra = CompleteInfra, completed(existing, item.Manifest)
 	default:

@@ -107,3 +107,16 @@ func TestEditedRecordIsNotApproved(t *testing.T) {
 		require.Equal(t, !edited, spec.Backups[0].Recipient == spec.Contracts[0].BackupRecipient())
 	}
 }
+
+// The user can have made the Infra private after its last backup.
+func TestInfraWithoutARecordReturnsAsPrivate(t *testing.T) {
+	for _, record := range []*v1alpha1.RecordBinding{nil, {RepoRef: v1alpha1.RepoReference{Name: "default"}, DeletionPolicy: v1alpha1.DeletionDelete}} {
+		f := lostBlog()
+		f.History[0].Released, f.Backups[0].Manifest.Spec.Record = true, record
+		p, err := New(f, Options{Names: []string{"blog"}})
+		require.NoError(t, err)
+		require.Equal(t, "TakeOver CreateInfra Request", actions(p))
+		require.Nil(t, p.Steps[1].Infra.Spec.Record)
+		require.Equal(t, new(true), p.Steps[1].Infra.Spec.Private)
+	}
+}

@@ -96,8 +96,11 @@ func StageManifest(infra *v1alpha1.Infra) (requested int) {
 			requested++
 		}
 	}
-	if r := infra.Spec.Record; r != nil && (r.URI != "" || r.DeletionPolicy == v1alpha1.DeletionRetain) {
-		infra.Spec.Record, infra.Spec.Private = nil, new(true)
+	if r := infra.Spec.Record; r == nil || r.URI != "" || r.DeletionPolicy == v1alpha1.DeletionRetain {
+		MakePrivate(&infra.Spec)
 	}
 	return requested
 }
+
+// MakePrivate changes a spec so that no record receives it.
+func MakePrivate(spec *v1alpha1.InfraSpec) { spec.Record, spec.Private = nil, new(true) }

@@ -16,14 +16,22 @@ type Documents[T any] struct {
 
 // Create stores a document, unless its name is taken.
 func (d Documents[T]) Create(ctx context.Context, name string, document T, options ...clientv3.OpOption) error {
+	return d.putIf(ctx, clientv3.Compare(clientv3.CreateRevision(d.Prefix+name), "=", 0), name, document, options...)
+}
+
+// Replace stores a document if its name still exists.
+func (d Documents[T]) Replace(ctx context.Context, name string, document T) error {
+	return d.putIf(ctx, clientv3.Compare(clientv3.CreateRevision(d.Prefix+name), ">", 0), name, document)
+}
+
+func (d Documents[T]) putIf(ctx context.Context, condition clientv3.Cmp, name string, document T, options ...clientv3.OpOption) error {
 	key := d.Prefix + name
 	value, err := json.Marshal(document)
 	if err == nil {
 		value, err = d.seal(ctx, key, value)
 	}
 	if err == nil {
-		absent := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
-		_, err = d.Etcd.Txn(ctx).If(absent).Then(clientv3.OpPut(key, string(value), options...)).Commit()
+		_, err = d.Etcd.Txn(ctx).If(condition).Then(clientv3.OpPut(key, string(value), options...)).Commit()
 	}
 	return err
 }

@@ -9765,6 +9765,13 @@ func schema_pkg_apis_socialweb_v1alpha1_PreviousGuest(ref common.ReferenceCallba
 							Format:      "",
 						},
 					},
+					"scriptsPublished": {
+						SchemaProps: spec.SchemaProps{
+							Description: "scriptsPublished is true if a record has contained the guest's user data and data.prepare. Otherwise, an abort that puts them back makes the deployment private.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
 					"vmName": {
 						SchemaProps: spec.SchemaProps{
 							Description: "vmName is the guest's host name.",

@@ -319,6 +319,10 @@ type PreviousGuest struct {
 	// host is the DID of the guest's host.
 	// +optional
 	Host string `json:"host,omitempty"`
+	// scriptsPublished is true if a record has contained the guest's user data and data.prepare. Otherwise, an
+	// abort that puts them back makes the deployment private.
+	// +optional
+	ScriptsPublished bool `json:"scriptsPublished,omitempty"`
 	// vmName is the guest's host name.
 	// +optional
 	VMName string `json:"vmName,omitempty"`
