@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
@@ -77,8 +78,19 @@ func CheckLog(cc *v1alpha1.ComputeContract) error {
 	return nil
 }
 
+// LogLost reports whether an empty stored log is missing rather than empty. The requester stores the log before it
+// reports the result of the user data, and a guest that powers itself off waits only briefly for that.
+func LogLost(cc *v1alpha1.ComputeContract) bool {
+	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
+	ended := cc.Status.HeldAt != nil && cc.Status.Phase != v1alpha1.ComputeHeld
+	return ended && cc.Spec.UserData != "" && (c == nil || c.Status == metav1.ConditionUnknown)
+}
+
 // NoLog explains why a stored log is empty.
 func NoLog(cc *v1alpha1.ComputeContract) string {
+	if LogLost(cc) {
+		return fmt.Sprintf("No log: the guest of ComputeContract %s ended before the controller could store its log, so any output of its user data is missing", cc.Name)
+	}
 	if cc.Status.HeldAt == nil && cc.Status.Phase == v1alpha1.ComputeFailed {
 		return fmt.Sprintf("No log: ComputeContract %s failed before it had a guest: %s", cc.Name, printable.Line(cc.Status.Message))
 	}

@@ -40,6 +40,7 @@ func TestDataCommands(t *testing.T) {
 		"move --abort":  testAbortMove,
 		"private abort": testAbortKeepsScriptsPrivate,
 		"public abort":  testAbortKeepsAPublicInfraPublic,
+		"lost log":      testLostLog,
 		"refusals":      testDataRefusals,
 		"restore":       testRestore,
 		"clone":         testClone,

@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -180,6 +181,8 @@ func printSharedLog(ctx context.Context, c *client.Client, s Streams, g client.D
 		_, err = s.Out.Write(log)
 	case g.Deployment.PhaseOf(g.Contract) == v1alpha1.ContractPhaseDeployed && g.Deployment.Declared(g.Contract).UserData != "":
 		err = printLiveLog(ctx, c, s, g, name, follow)
+	case view.IsFinal(g.Deployment.PhaseOf(g.Contract)) && g.Deployment.Declared(g.Contract).UserData != "":
+		_, err = fmt.Fprintln(s.Err, "No log: the user data has produced no output, or the guest ended before the controller could store its log")
 	default:
 		_, err = fmt.Fprintln(s.Err, "No log: the guest has no user data, or it has produced no output yet")
 	}

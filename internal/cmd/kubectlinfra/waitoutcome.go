@@ -54,7 +54,7 @@ func (f *factory) waitForOutcome(ctx context.Context, s Streams, c *client.Clien
 	return err
 }
 
-// printEndOfLog prints the last lines of a guest's stored log, if there are any. The failure is reported in any case.
+// printEndOfLog prints the last lines of a guest's stored log, or says that the log is lost. The failure is reported in any case.
 func (f *factory) printEndOfLog(ctx context.Context, s Streams, c *client.Client, declared client.DeclaredGuest) {
 	contracts, err := f.contracts(c)
 	if err != nil || declared.Contract == "" {
@@ -63,11 +63,21 @@ func (f *factory) printEndOfLog(ctx context.Context, s Streams, c *client.Client
 	ctx, cancel := context.WithTimeout(ctx, failureLogTimeout)
 	defer cancel()
 	g, _ := contracts.Addressed(ctx, declared, true)
-	if name, err := g.ComputeContractName(); err == nil && view.HasEnded(declared.Deployment) {
+	name, err := g.ComputeContractName()
+	if err != nil {
+		return
+	}
+	if view.HasEnded(declared.Deployment) {
 		_, _ = guestaccess.AwaitStoredLog(ctx, contracts, name, failureLogTimeout/2) // The log of an interrupted job is stored at its release.
 	}
 	log, err := guestaccess.StoredLog(ctx, contracts, g)
-	if err != nil || len(bytes.TrimSpace(log)) == 0 {
+	if err != nil {
+		return
+	}
+	if len(bytes.TrimSpace(log)) == 0 {
+		if cc, err := contracts.ComputeContract(ctx, name); err == nil && guestaccess.LogLost(cc) {
+			fmt.Fprintln(s.Err, guestaccess.NoLog(cc))
+		}
 		return
 	}
 	lines := bytes.Split(bytes.TrimRight(log, "\r\n"), []byte("\n"))
