@@ -11,9 +11,10 @@ func RequiredCapabilities() []string {
 	return []string{"prepare", "exclude", "ports", "update", "shutdown", "dot-keys", "prepare-secrets"}
 }
 
-// Capabilities returns the words that this release prints. The word "restart" means that the option Shutdown of a backup also
-// works without a fence, and that a guest which must continue afterwards restarts.
-func Capabilities() []string { return slices.Concat(RequiredCapabilities(), []string{"restart"}) }
+// Capabilities returns the words that this release prints. The word "reboot" means that the option Shutdown of a backup also
+// works without a fence, and that a guest which must continue afterwards only reboots. A program that prints "restart"
+// instead would run the user data again.
+func Capabilities() []string { return slices.Concat(RequiredCapabilities(), []string{"reboot"}) }
 
 // SecretsVariable is the environment variable that names the directory with the Secret for data.prepare.
 const SecretsVariable = "INFRA_SECRETS"

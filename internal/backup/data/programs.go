@@ -10,11 +10,9 @@ import (
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/guest/agent"
 	"socialweb.computer/infra-apiserver/internal/guest/control"
 	"socialweb.computer/infra-apiserver/internal/guest/freeze"
 	"socialweb.computer/infra-apiserver/internal/guest/prepare"
-	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
 )
 
 // These files are in memory, so a guest that was stopped or has rebooted starts as usual.
@@ -43,15 +41,8 @@ func (thisGuest) StartPrograms(ctx context.Context) (restarts bool, _ error) {
 	if !exists(endedFile) {
 		return false, errors.Join(os.RemoveAll(stoppedFile), prepare.StartServices(ctx))
 	}
-	if err := restart(); err != nil {
+	if err := control.Call(control.Socket, control.Request{Command: control.End, Reboot: true}, io.Discard); err != nil {
 		return true, errors.Join(err, prepare.StartServices(ctx)) // The units can serve until a later attempt succeeds.
 	}
 	return true, nil
-}
-
-func restart() error {
-	if err := agent.RepeatUserData(sandbox.StateDir); err != nil {
-		return err
-	}
-	return control.Call(control.Socket, control.Request{Command: control.End, Reboot: true}, io.Discard)
 }

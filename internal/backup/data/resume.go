@@ -35,12 +35,12 @@ func (s *session) owesResume() bool {
 }
 
 var (
-	errRestarting   = wire.Failf(wire.Restarting, "the guest restarts and runs its user data again, because its programs have exited")
-	errNotRestarted = errors.New("the guest's programs have exited, and its user data cannot run again")
+	errRestarting   = wire.Failf(wire.Restarting, "the guest restarts, because its programs have exited")
+	errNotRestarted = errors.New("the guest's programs have exited, and it cannot restart")
 )
 
 // resume starts the stopped programs if that is owed and the guest is not fenced, even if the session has ended.
-// A guest that restarts skips the hook, as a new guest does, because its user data starts the same programs.
+// In a guest that restarts, the first session after the restart runs the hook.
 func (s *session) resume(ctx context.Context) error {
 	if !s.owesResume() || s.System.Fenced() {
 		return nil
@@ -51,7 +51,6 @@ func (s *session) resume(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", errNotRestarted, err)
 	}
 	if restarts {
-		s.settleResume()
 		return errRestarting
 	}
 	if err := errors.Join(err, s.runResumeHook(ctx)); err != nil {

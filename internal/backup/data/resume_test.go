@@ -137,7 +137,7 @@ func TestProgramsStayStoppedBetweenLastBackups(t *testing.T) {
 }
 
 // The hook and the user data would otherwise each start the service.
-func TestARestartTakesThePlaceOfTheResumeHook(t *testing.T) {
+func TestTheResumeHookRunsAfterARestart(t *testing.T) {
 	t.Parallel()
 	m, r := newMachine(t), newRepo(t)
 	m.write("/srv/file", nil)
@@ -152,6 +152,7 @@ func TestARestartTakesThePlaceOfTheResumeHook(t *testing.T) {
 
 	m.restartErr = nil
 	m.session(func(s *transfer.Session) { require.ErrorIs(t, s.Unfence(t.Context()), transfer.ErrRestarting) })
-	m.session(func(s *transfer.Session) { require.NoError(t, s.Unfence(t.Context())) })
 	require.NoFileExists(t, m.path("/resumed"))
+	m.session(func(s *transfer.Session) { require.NoError(t, s.Unfence(t.Context())) })
+	require.FileExists(t, m.path("/resumed"))
 }

@@ -32,8 +32,8 @@ type System interface {
 	StopPrograms(ctx context.Context) error
 	// ProgramsStopped is true from StopPrograms until StartPrograms or the guest's next start.
 	ProgramsStopped() bool
-	// StartPrograms starts what StopPrograms has stopped. If systemd cannot do that, the guest restarts
-	// and runs its user data again. If that restart fails, ProgramsStopped stays true.
+	// StartPrograms starts what StopPrograms has stopped. If systemd cannot do that, the guest restarts.
+	// If that restart fails, ProgramsStopped stays true.
 	StartPrograms(ctx context.Context) (restarts bool, err error)
 	Fence(ctx context.Context, paths []string, visited func()) (string, error)
 	FenceID(ctx context.Context, visited func()) (string, error)

@@ -20,8 +20,8 @@ var (
 	ErrNoSpace = errors.New("the guest's disk is too small")
 	// ErrConfigured means that the guest refused a restore, because it has received its user data.
 	ErrConfigured = errors.New("the guest is already configured")
-	// ErrRestarting means that the guest restarts and runs its user data again, because it must continue after
-	// its programs were ended. Repeat the operation when the guest answers again.
+	// ErrRestarting means that the guest restarts, because it must continue after its programs
+	// were ended. Repeat the operation when the guest answers again.
 	ErrRestarting = errors.New("the guest is restarting")
 	// ErrIncomplete means that the Store lacks a blob of the backup.
 	ErrIncomplete = errors.New("the backup is incomplete")

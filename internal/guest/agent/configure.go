@@ -88,7 +88,7 @@ func (a *Agent) configure(ctx context.Context, c guest.Configuration) (guest.Sta
 			status.Unsupported = append(status.Unsupported, fmt.Sprintf("sshAuthorizedKeys[%d]", n))
 		}
 	}
-	i, err := newInstance(a.State, c.InstanceID, c, record{Status: status, Version: currentVersion, CloudInit: a.System && cloudinit.Installed()})
+	i, err := newInstance(a.State, c, record{Status: status, Version: currentVersion, CloudInit: a.System && cloudinit.Installed()})
 	if err != nil {
 		return guest.Status{}, err
 	}

@@ -102,10 +102,9 @@ func loadInstance(dir string) (*instance, error) {
 	return i, nil
 }
 
-// newInstance stores a configuration, and makes it the current one. The name is the instance ID, except
-// for a repetition.
-func newInstance(state, name string, c guest.Configuration, r record) (*instance, error) {
-	i := &instance{dir: instanceDir(state, name), configuration: c, record: r}
+// newInstance stores a configuration, and makes it the current one.
+func newInstance(state string, c guest.Configuration, r record) (*instance, error) {
+	i := &instance{dir: instanceDir(state, c.InstanceID), configuration: c, record: r}
 	if err := os.MkdirAll(i.dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -115,7 +114,7 @@ func newInstance(state, name string, c guest.Configuration, r record) (*instance
 		i.save(),
 	)
 	if err == nil {
-		err = atomicfile.Write(filepath.Join(state, currentFile), []byte(name), 0o600)
+		err = atomicfile.Write(filepath.Join(state, currentFile), []byte(c.InstanceID), 0o600)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to store the configuration: %w", err)

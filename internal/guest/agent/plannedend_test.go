@@ -83,28 +83,25 @@ func startService(t *testing.T) (*testguest.Guest, *testtransfer.Guest) {
 	return g, data
 }
 
-func TestGuestThatContinuesRunsItsUserDataAgain(t *testing.T) {
+func TestGuestThatContinuesOnlyReboots(t *testing.T) {
 	t.Parallel()
 	for name, options := range lastBackups {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			g, data := startService(t)
-			for _, want := range []string{"run\nrun", "run\nrun\nrun"} {
-				data.Backup(options)
-				data.Do(func(s *transfer.Session, ctx context.Context) error {
-					require.ErrorIs(t, s.Unfence(ctx), transfer.ErrRestarting)
-					return nil
-				})
-				g.Wait(t)
-				require.Nil(t, g.End(t), "the guest must not power off")
-				g.Start(t)
-				data = dialData(t, g)
-				data.Do((*transfer.Session).Unfence)
-				data.ConfigurePrepared("#!/bin/sh\nfalse # The instance ID is known, so this has no effect.\n")
-				data.Expect("cat /root/data/runs", want)
-				data.Expect("infra-guest log", want)
-				data.Expect("cat /run/secrets/infra/token; ls /var/lib/infra-guest/state/instances | wc -l", "key1")
-			}
+			data.Run(`mkdir -p /etc/infra; printf '#!/bin/sh\necho resumed >>/root/data/runs\n' >/etc/infra/resume; chmod +x /etc/infra/resume`)
+			data.Backup(options)
+			data.Do(func(s *transfer.Session, ctx context.Context) error {
+				require.ErrorIs(t, s.Unfence(ctx), transfer.ErrRestarting)
+				return nil
+			})
+			g.Wait(t)
+			require.Nil(t, g.End(t), "the guest must not power off")
+			g.Start(t)
+			data = dialData(t, g)
+			data.Do((*transfer.Session).Unfence)
+			data.Expect("infra-guest status --wait >/dev/null; cat /root/data/runs", "run\nresumed")
+			data.Expect("infra-guest log; cat /run/secrets/infra/token", "run\nkey")
 		})
 	}
 }

@@ -26,7 +26,7 @@ func (c *Client) CheckAgent(ctx context.Context) error {
 	return c.require(ctx, ownAgent, guest.RequiredCapabilities())
 }
 
-// CheckRestart checks that a backup can end the guest's programs and start them again. It uploads a newer program if
+// CheckRestart checks that a backup can end the guest's programs, and that the guest can continue safely afterwards. It uploads a newer program if
 // necessary. If that is impossible, the error wraps ErrAgentTooOld.
 func (c *Client) CheckRestart(ctx context.Context) error {
 	p, err := c.dataProgram(ctx)

@@ -113,16 +113,6 @@ func Start(ctx context.Context, s *setup.Setup) error {
 	return r.save()
 }
 
-// Repeat makes the next call of Start start the script's units again, as it does in a new guest.
-func Repeat() error {
-	r, err := readRecord()
-	if err != nil || !r.Released {
-		return err
-	}
-	r.Released = false
-	return r.save()
-}
-
 // CopyLog writes the script's output to w, and returns the script's state, or "" if the guest has no
 // script. If follow is true, CopyLog continues until the script has finished.
 func CopyLog(w io.Writer, follow bool) (guest.PreparationState, error) {
