@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-04fefde5.computecontracts.socialweb.computer
+    schema: v1alpha1-758dbbfd.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-00ceacab.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-cb1a3cd9.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-369856f4.infras.socialweb.computer
+    schema: v1alpha1-805f05ed.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

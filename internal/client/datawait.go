@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -113,6 +114,9 @@ func TransferOf(cc *v1alpha1.ComputeContract) (Progress, bool) {
 	}
 	return Progress{Step: step, Bytes: t.Bytes, TotalBytes: t.TotalBytes}, true
 }
+
+// StepBackupStart describes a guest that runs only for its last backup.
+const StepBackupStart = "Running the guest for its last backup"
 
 // Unavailable returns an error if the requester cannot reach a guest to back it up.
 func (g DeclaredGuest) Unavailable(cc *v1alpha1.ComputeContract) error {
@@ -215,7 +219,10 @@ func ReplacementOf(p *GuestPair, wanted func(*v1alpha1.ComputeContract) bool) (P
 
 // progressOfSuccessor describes a new guest that has taken over. It may not work yet if the old guest has ended first.
 func (p *GuestPair) progressOfSuccessor() (Progress, error) {
-	if p.Remembered().Previous == nil {
+	switch stops := p.Spec.PowerState == v1alpha1.PowerStopped && !compute.Stopped(p.Current); {
+	case p.Remembered().Previous == nil && stops:
+		return Progress{Step: "Stopping the new guest"}, nil
+	case p.Remembered().Previous == nil:
 		return Progress{Ready: true}, nil
 	}
 	start, err := StartOf(p.Current)
@@ -253,6 +260,10 @@ func (p *GuestPair) ProgressOfOldGuest(otherwise Progress) Progress {
 		return Progress{Obstacle: "the final backup of the old guest has failed, and the restore continues without it"}
 	case old.PendingFrom != "": // A rollback does not depend on the old guest.
 		return otherwise
+	case compute.StartedForBackup(p.Current) && old.FinalBackup == "":
+		return Progress{Step: StepBackupStart}
+	case compute.StoppedOrStopping(p.Current): // The deployment reports whether the move needs a start.
+		return otherwise
 	case err != nil:
 		return Blocked(err.Error())
 	}
@@ -284,9 +295,36 @@ func (c *Client) AwaitData(ctx context.Context, g DeclaredGuest, o *DataOptions)
 	if err != nil || compute.Data(p.Current).Restored == v1alpha1.FromNone {
 		return "", err
 	}
-	if r := meta.FindStatusCondition(p.Current.Status.Conditions, v1alpha1.ConditionRestored); r != nil &&
-		(r.Reason == v1alpha1.ReasonPathNotDeclared || r.Reason == v1alpha1.ReasonPredecessorLost) {
-		o.Warn(printable.Line(r.Message))
-	}
+	WarnOfRestore(p.Current, o.Warn)
 	return compute.Data(p.Current).Restored, nil
+}
+
+// WarnOfRestore warns if a new guest lacks something that the restore should have brought.
+func WarnOfRestore(cc *v1alpha1.ComputeContract, warn func(string)) {
+	gaps := []string{v1alpha1.ReasonPathNotDeclared, v1alpha1.ReasonPredecessorLost, fault.ReasonBackupUnreadable}
+	if c := compute.Condition(cc, v1alpha1.ConditionRestored, metav1.ConditionTrue); c != nil && slices.Contains(gaps, c.Reason) {
+		warn(printable.Line(c.Message))
+	}
+}
+
+// ResumeOf describes a guest that continues after its programs were ended, until its checks pass and its ports have returned.
+func ResumeOf(cc *v1alpha1.ComputeContract) Progress {
+	if compute.StoppedOrStopping(cc) {
+		return Progress{Ready: true}
+	}
+	health, ports := compute.Health(cc), meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionPortsReturned)
+	failed := func(cause string) Progress {
+		return Progress{Obstacle: "the old guest continues, but " + printable.Line(cause), Blocked: true, patience: fault.PortsPatience}
+	}
+	switch {
+	case health != nil && health.Status == metav1.ConditionFalse:
+		return failed("it does not pass its checks: " + health.Message + "; " + compute.MessageResumed)
+	case ports != nil && ports.Status == metav1.ConditionFalse:
+		return failed(ports.Message)
+	case health != nil && health.Status != metav1.ConditionTrue:
+		return awaitingChecks(health.Message + "; " + compute.MessageResumed)
+	case ports == nil && len(compute.ExpectedPorts(cc)) > 0:
+		return Progress{Step: "Waiting for the old guest's ports"}
+	}
+	return Progress{Ready: true}
 }

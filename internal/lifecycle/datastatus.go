@@ -103,11 +103,10 @@ func (s step) appliedFrom(remembered string, guests []*v1alpha1.ComputeContract)
 // finalBackupFailure explains which changes a departing guest has not backed up. It returns "" if
 // nothing is lost, or if a user has skipped the final backup.
 func finalBackupFailure(cc *v1alpha1.ComputeContract) string {
-	data := compute.Data(cc)
 	if c := compute.Condition(cc, v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed && compute.Departing(cc) {
 		return cmp.Or(c.Message, "the last changes are not backed up")
 	}
-	accountedFor := data.FinalBackup != "" || model.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup])
+	accountedFor := compute.LastWriteOf(cc) == compute.WriteBackedUp || model.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup])
 	if !Finished(cc) || !compute.Claimed(cc) || accountedFor {
 		return ""
 	}

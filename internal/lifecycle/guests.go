@@ -108,7 +108,6 @@ func (r result) waitsFor() string {
 			return c.Message
 		}
 	}
-	needsFinalBackup := compute.Role(r.current) != "" && r.current.Status.Receipt != nil && !compute.Data(r.current).Finished
 	switch phase := r.current.Status.Phase; {
 	case phase == "" || phase == v1alpha1.ComputePending:
 		if c := r.condition(v1alpha1.ConditionBidderFound, metav1.ConditionFalse); c != nil {
@@ -117,7 +116,9 @@ func (r result) waitsFor() string {
 		return cmp.Or(r.current.Status.Message, "no requester has claimed it yet"+requesterRemedy)
 	case phase == v1alpha1.ComputeReleasing:
 		return ""
-	case r.current.Spec.Release && needsFinalBackup:
+	case compute.AwaitsFinalBackup(r.current) && compute.StartsForBackup(r.current):
+		return "waiting for the guest's final backup (`--skip-backup` gives it up); " + compute.MessageBackupStart
+	case compute.AwaitsFinalBackup(r.current):
 		return "waiting for the guest's final backup (`--skip-backup` gives it up)" + dataProblem(r.current, v1alpha1.ConditionBackedUp)
 	case r.current.Spec.Release:
 		return "no requester has started to release it yet" + requesterRemedy

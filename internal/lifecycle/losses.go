@@ -33,7 +33,7 @@ func (s step) losses() (losses []v1alpha1.GuestLoss) {
 // currentLossReason returns why the contract's current guest counts as lost, or "" if it does not.
 func (s step) currentLossReason() string {
 	switch cc := s.current; {
-	case compute.Data(cc).FinalBackup != "":
+	case compute.LastWriteOf(cc) == compute.WriteBackedUp:
 		return ""
 	case cc.Status.Attempt != nil && cc.Status.Attempt.ClosedReason == v1alpha1.ReasonHostEnded:
 		return v1alpha1.ReasonHostEnded
@@ -52,9 +52,25 @@ func lacksFinalBackup(cc *v1alpha1.ComputeContract) bool {
 	return finalBackupFailure(cc) != "" && !rolledBack
 }
 
-// forgoesFinalBackup reports whether the user has skipped a guest's final backup, or had stopped the guest.
+// forgoesFinalBackup reports whether the user has skipped a guest's final backup, or had stopped the guest without a
+// backup that is known to have failed.
 func forgoesFinalBackup(cc *v1alpha1.ComputeContract) bool {
-	return model.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup]) || cc.Spec.PowerState == v1alpha1.PowerStopped
+	stopped := cc.Spec.PowerState == v1alpha1.PowerStopped && (!compute.DeclaresData(cc) || compute.StoppedUnchecked(cc))
+	return stopped || model.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup])
+}
+
+// appendAbortedWrites names the final backup of a guest whose move an edit has aborted. The guest may have served for a moment.
+func (s step) appendAbortedWrites(losses []v1alpha1.GuestLoss, cc *v1alpha1.ComputeContract) []v1alpha1.GuestLoss {
+	if compute.LastWriteOf(cc) != compute.WriteBackedUp || cc.Status.Attempt == nil {
+		return losses // The guest has ended, which is a loss of its own.
+	}
+	at := metav1.NewTime(s.Now).Rfc3339Copy()
+	backup := cmp.Or(compute.Data(cc).FinalBackup, compute.StopBackup(cc))
+	kept := cmp.Or(compute.LastBackup(cc), at.Time).AddDate(0, 0, cc.Spec.Data.Days())
+	return append(losses, v1alpha1.GuestLoss{
+		Contract: s.name, Award: printable.Prefix(recovery.KeyOf(cc.Status.Attempt), maxAward), Reason: v1alpha1.ReasonMoveAborted, Backup: backup,
+		Since: ptr.Deref(cc.Status.HeldAt, cc.CreationTimestamp), At: at, KeptUntil: new(metav1.NewTime(kept)),
+	})
 }
 
 // appendLoss adds the loss of a guest, unless there is no reason or the guest never ran.
@@ -78,7 +94,10 @@ func (s step) appendLoss(losses []v1alpha1.GuestLoss, cc *v1alpha1.ComputeContra
 	}
 	stored := s.Deployment.Status.Losses
 	if i := slices.IndexFunc(stored, func(l v1alpha1.GuestLoss) bool { return l.Award == loss.Award }); i >= 0 {
-		loss.At, loss.Reason = stored[i].At, stored[i].Reason
+		loss.At = stored[i].At
+		if stored[i].Backup == "" {
+			loss.Reason = stored[i].Reason
+		}
 	}
 	if attempt.ClosedReason == "" { // The requester has not set status.keptUntil.
 		loss.KeptUntil = compute.PromisedKeptUntil(cc, loss.At.Time)
@@ -100,7 +119,7 @@ func (o *Observed) nextLosses(results []result) []v1alpha1.GuestLoss {
 	}
 	maps.DeleteFunc(byAward, func(award string, loss v1alpha1.GuestLoss) bool {
 		undeleted := slices.ContainsFunc(results, func(r result) bool { return recovery.HasDiskOf(r.current, award) })
-		return undeleted || !validName(loss.Contract) || o.Now.Sub(loss.At.Time) >= model.LossRetention
+		return undeleted || !validName(loss.Contract) || model.LossExpired(&loss, o.Now)
 	})
 	losses := slices.SortedFunc(maps.Values(byAward), func(a, b v1alpha1.GuestLoss) int {
 		return cmp.Or(a.At.Compare(b.At.Time), cmp.Compare(a.Award, b.Award))

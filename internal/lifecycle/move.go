@@ -45,7 +45,7 @@ func (s step) committed() bool {
 	return !s.matches(s.replacementEntry, s.replacement) || compute.Role(s.replacement) != v1alpha1.DataStandby
 }
 
-// aborting reports whether a user has asked to abort the move.
+// aborting reports whether a user has aborted the move, with a command or with an edit.
 func (s step) aborting() bool {
 	return s.current.Annotations[v1alpha1.AnnotationAbortMove] == s.replacementEntry.ComputeContract
 }
@@ -126,15 +126,21 @@ func (s step) advanceMove(r *result, state moveState) {
 		s.expectPorts(r)
 	case moveCatchingUp:
 		r.edit(next).Spec.DataRole = v1alpha1.DataActive
-	case moveFailed:
+	case moveFailed, moveSavingFailed:
 		if !Finished(next) {
 			r.edit(next).Spec.DataRole = v1alpha1.DataFenced
 		}
+	case moveSuperseded:
+		r.losses = s.appendAbortedWrites(r.losses, next)
+		metav1.SetMetaDataAnnotation(&r.edit(old).ObjectMeta, v1alpha1.AnnotationAbortMove, next.Name)
 	case moveSavingNewGuest, moveAborting:
 		spec := &r.edit(next).Spec
 		spec.Release = state == moveAborting
 		if compute.Role(next) != v1alpha1.DataStandby {
 			spec.DataRole, spec.Backup.Aborted = v1alpha1.DataFenced, true
+		}
+		if r.forced() {
+			metav1.SetMetaDataAnnotation(&r.edit(next).ObjectMeta, v1alpha1.AnnotationForceMove, string(next.UID))
 		}
 	case moveResuming:
 		s.resume(r)
@@ -158,6 +164,7 @@ func (s step) expectPorts(r *result) {
 // createStandby returns the action that requests the new guest. After a notice, the request excludes the old host.
 func (s step) createStandby(old *v1alpha1.ComputeContract) Action {
 	create := s.create(s.replacementEntry.ComputeContract, v1alpha1.DataStandby)
+	create.Spec.PowerState = "" // See runsUntilItWorks.
 	if spec := *create.Spec; s.evacuates(old) && exclude(create.Spec, old.Status.Winner) {
 		create.Requested, create.Baseline = fingerprint(&spec), spec.Baseline()
 		create.Notice = compute.Notice(old).Message

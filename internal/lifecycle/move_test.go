@@ -223,17 +223,6 @@ func TestFailoverCreatesNoSecondActiveGuest(t *testing.T) {
 	w.expect("guests: released Fenced, Standby; move: FinalBackup")
 }
 
-func TestStoppedGuestBlocksMove(t *testing.T) {
-	w := servingWorld(t)
-	w.contract().PowerState = v1alpha1.PowerStopped
-	w.edit("larger")
-	w.expect("guests: Active; move: MoveBlocked")
-	w.contract().PowerState = v1alpha1.PowerRunning
-	old, _ := w.moveUntil(finalBackup)
-	w.set(old, v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, v1alpha1.ReasonPoweredOff)
-	w.expectCondition(v1alpha1.ConditionMoving, metav1.ConditionFalse, v1alpha1.ReasonMoveBlocked, "kubectl infra start")
-}
-
 func TestNoticeMovesGuestToAnotherHost(t *testing.T) {
 	for _, bidders := range [][]string{{hostA, hostB}, nil} {
 		w := servingWorld(t)

@@ -34,9 +34,13 @@ func blockedMove(message string) *moveReport {
 	return &moveReport{reason: v1alpha1.ReasonMoveBlocked, message: message}
 }
 
-func (s step) failedMove(why string) *moveReport {
-	return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "both guests are kept and neither serves; run " + s.command("move", "--abort") + " to continue with the old guest, " +
-		"which lacks the new guest's writes. The new guest failed: " + cmp.Or(why, "it was fenced or released")}
+func (s step) failedMove(next *v1alpha1.ComputeContract, why string) *moveReport {
+	var edit string
+	if next != nil && compute.Reason(next, v1alpha1.ConditionConfigured) == v1alpha1.ReasonUserDataFailed {
+		edit = "correct or revert the contract, or "
+	}
+	return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "both guests are kept and neither serves; " + edit + "run " + s.command("move", "--abort") +
+		" to continue with the old guest, which lacks the new guest's writes. The new guest failed: " + cmp.Or(why, "it was fenced or released")}
 }
 
 // command returns a command of the plugin for the step's guest, which a user can paste.
@@ -48,8 +52,22 @@ func (s step) command(verb string, flags ...string) string {
 	return "`" + strings.Join(append([]string{"kubectl infra", verb, name, s.name}, flags...), " ") + "`"
 }
 
-func (s step) blockedByStop() *moveReport {
-	return blockedMove("a stopped guest cannot be backed up; run " + s.command("start") + " to let the move proceed")
+const messagePowerChanges = "waiting until the old guest has stopped or started"
+
+func (s step) blockedByStop(old *v1alpha1.ComputeContract) *moveReport {
+	var cause string
+	if failure := compute.DataFailure(old.Status.Conditions, v1alpha1.ConditionBackedUp); failure != nil && failure.Reason != v1alpha1.ReasonStopped {
+		cause = "; the last backup has failed: " + failure.Message
+	}
+	return blockedMove("a stopped guest cannot be backed up; run " + s.command("start") + " to let the move proceed" + cause)
+}
+
+func (s step) blockedByMounts(old *v1alpha1.ComputeContract) *moveReport {
+	force := "to move without such files, run " + s.command("move", "--force")
+	if mounts := compute.Data(old).UnsavedMounts; len(mounts) > 0 {
+		return blockedMove(fmt.Sprintf("the move would lose the files in %.500q, which are not backed up; add their directories to data.paths; %s", strings.Join(mounts, ", "), force))
+	}
+	return blockedMove("the old guest has not listed its mounts, so it may have files that are not backed up; to ask again, run " + s.command("backup") + "; " + force)
 }
 
 // describeMove returns what the status shows for a state. It returns nil if there is no move to show.
@@ -68,6 +86,9 @@ func (s step) describeMove(r *result, state moveState) *moveReport {
 	case moveFencing:
 		return moveAt(v1alpha1.ReasonFinalBackup, fenced)
 	case moveFinalBackup:
+		if compute.StartsForBackup(old) {
+			return moveAt(v1alpha1.ReasonFinalBackup, "the move waits for the old guest, which was off; "+compute.MessageBackupStart)
+		}
 		return moveAt(v1alpha1.ReasonFinalBackup, fenced+dataProblem(old, v1alpha1.ConditionBackedUp))
 	case moveOldGuestEnding:
 		return moveAt(v1alpha1.ReasonFinalBackup, "waiting for the release of the old guest")
@@ -97,6 +118,13 @@ func (s step) describeDetour(r *result, state moveState) *moveReport {
 	case movePathMissing:
 		return blockedMove(fmt.Sprintf("the old guest does not have %.300q, so the directory that you meant may not move; correct data.paths, or create the directory and run %s",
 			strings.Join(compute.Data(old).MissingPaths, ", "), s.command("backup")))
+	case moveMountsUnsaved:
+		return s.blockedByMounts(old)
+	case movePowerChanging:
+		return moveAt(v1alpha1.ReasonCopyingData, messagePowerChanges)
+	case moveSavingFailed:
+		return &moveReport{proceeds: true, reason: v1alpha1.ReasonAborting, message: "the edit aborts the failed move after a final backup of the new guest; " +
+			"to abort without waiting for it, run " + s.command("move", "--abort") + dataProblem(next, v1alpha1.ConditionBackedUp)}
 	case moveHalting:
 		return moveAt(v1alpha1.ReasonFinalBackup, "the old guest did not stop its processes, so its host is asked to stop it; to continue although it may still serve, run "+s.command("move", "--force"))
 	case moveRollbackUnsafe:
@@ -108,14 +136,14 @@ func (s step) describeDetour(r *result, state moveState) *moveReport {
 		return &moveReport{proceeds: next != nil && !Finished(next), reason: v1alpha1.ReasonAborting,
 			message: "the old guest stays fenced until the end of the new guest is confirmed; to continue although both may serve, run " + s.command("move", "--abort", "--force")}
 	case moveGuestStopped:
-		return s.blockedByStop()
+		return s.blockedByStop(old)
 	case movePaused:
 		return blockedMove(s.pausedMessage() + s.afterPause(next))
 	case moveFailed:
-		return s.failedMove(promotedFailure(next))
+		return s.failedMove(next, promotedFailure(next))
 	case moveGuestDeleted:
-		return s.failedMove("its ComputeContract was deleted, so the abort requires --force")
-	case moveSavingNewGuest, moveAborting, moveResuming:
+		return s.failedMove(next, "its ComputeContract was deleted, so the abort requires --force")
+	case moveSuperseded, moveSavingNewGuest, moveAborting, moveResuming:
 		return &moveReport{proceeds: true, reason: v1alpha1.ReasonAborting, message: "the new guest is being stopped, and the old guest continues after that"}
 	case moveRetrying:
 		return &moveReport{reason: v1alpha1.ReasonMoveFailed, message: "the old guest keeps serving, and the move is retried within 10 minutes; the new guest failed: " + r.replacementFailure}
@@ -132,10 +160,16 @@ func stuck(r *result, state moveState) bool {
 	case moveStarting:
 		return compute.Condition(next, v1alpha1.ConditionHealthy, metav1.ConditionFalse) != nil
 	case moveBackingUp, moveFinalBackup, moveReadingBack:
-		failure := compute.DataFailure(old.Status.Conditions, v1alpha1.ConditionBackedUp)
-		return compute.Unreachable(old) || failure != nil && failure.Reason != v1alpha1.ReasonOverdue
+		return backupFails(old)
+	case moveSavingFailed:
+		return backupFails(next) || compute.Stopped(next) && !compute.StartsForBackup(next)
 	}
 	return false
+}
+
+func backupFails(cc *v1alpha1.ComputeContract) bool {
+	failure := compute.DataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp)
+	return compute.Unreachable(cc) || failure != nil && failure.Reason != v1alpha1.ReasonOverdue
 }
 
 // pausedMessage explains why no role may change at present.

@@ -119,8 +119,10 @@ func (s step) readyToMove(r *result) bool {
 		r.withheld, r.move = true, blockedMove(s.Deployment.withheldMessage(s.name))
 	case s.readyToRollBack(old):
 		return true
-	case s.stopped(old):
-		r.move = s.blockedByStop()
+	case s.powerForMove(old) == powerBlocks:
+		r.move = s.blockedByStop(old)
+	case s.powerForMove(old) == powerChanges:
+		r.move = moveAt(v1alpha1.ReasonWaitingForHost, messagePowerChanges)
 	case !s.sameData(old) || !compute.Claimed(old) || !unfenced(old):
 		r.move = moveAt(v1alpha1.ReasonWaitingForHost, "waiting until the old guest can be backed up"+dataProblem(old, v1alpha1.ConditionBackedUp))
 	default:
@@ -131,7 +133,7 @@ func (s step) readyToMove(r *result) bool {
 
 // readyToRollBack reports whether a rollback is due and may start. It requires nothing of the old guest.
 func (s step) readyToRollBack(old *v1alpha1.ComputeContract) bool {
-	if !s.needsRollback(old) || s.Deployment.contract(s.name).PowerState == v1alpha1.PowerStopped {
+	if !s.needsRollback(old) || s.wantsStop() {
 		return false
 	}
 	return s.sameData(old) && compute.Role(old) == v1alpha1.DataActive && old.Annotations[v1alpha1.AnnotationAbortMove] == ""

@@ -32,10 +32,12 @@ const (
 	// These states delay a move.
 	moveHostFull       // No host has room for a second guest.
 	movePathMissing    // The old guest lacks a declared path.
+	moveMountsUnsaved  // The old guest's Compose project mounts files outside the declared paths.
 	moveHalting        // The old guest of a rollback has no fence, so its host stops it.
 	moveRollbackUnsafe // Nothing would keep the last writes of the old guest.
 	moveNameTaken      // Another object has the name of the new ComputeContract.
-	moveGuestStopped   // A stopped guest cannot transfer data.
+	movePowerChanging  // The old guest is about to stop or to start.
+	moveGuestStopped   // A guest is off, and cannot transfer its data.
 	movePaused         // The deployment is on hold, or its awards are unchecked.
 	moveOldGuestEnding // The new guest takes over when the old one has ended.
 	moveCatchingUp     // The store was restored, and the Standby guest has already claimed the data.
@@ -45,6 +47,8 @@ const (
 	moveGuestDeleted
 
 	// These states undo a move, in this order.
+	moveSavingFailed   // An edit has superseded a failed move, whose new guest needs a final backup.
+	moveSuperseded     // That guest has its backup, so the controller aborts the move.
 	moveSavingNewGuest // The new guest needs a final backup, because its host keeps no disk.
 	moveAbortUnsafe    // That backup has failed.
 	moveAborting       // The new guest is released.
@@ -120,16 +124,20 @@ func (s step) stateWithStandby(r *result) moveState {
 func (s step) stateOfTransfer(r *result) moveState {
 	old, next := r.current, r.replacement
 	rollsBack := s.needsRollback(old) // A rollback does not depend on the old guest.
-	switch {
-	case s.stopped(next), s.stopped(old) && !rollsBack:
+	switch power := s.powerForMove(old); {
+	case compute.Stopped(next), power == powerBlocks && (!rollsBack || s.wantsStop()):
 		return moveGuestStopped
+	case power == powerChanges && (!rollsBack || s.wantsStop()):
+		return movePowerChanging
 	case compute.Role(old) == v1alpha1.DataFenced:
 		return s.stateOfHandover(r)
 	case rollsBack:
-	case compute.Data(old).ObservedRequest != string(next.UID):
+	case power == powerOn && compute.Data(old).ObservedRequest != string(next.UID):
 		return moveBackingUp
-	case len(compute.Data(old).MissingPaths) > 0 && compute.Notice(old) == nil:
-		return movePathMissing
+	case compute.LastWriteOf(old) != compute.WriteOnDisk: // Otherwise the final backup tells what the guest has.
+		if state, omits := r.omittedFiles(); omits {
+			return state
+		}
 	}
 	if next.Status.Receipt != nil && (!s.caughtUp(old, next) || compute.Unreachable(next)) {
 		return moveCopyingData
@@ -137,11 +145,26 @@ func (s step) stateOfTransfer(r *result) moveState {
 	return moveFencing
 }
 
+// omittedFiles returns the state in which a move waits because it could leave files behind. An evacuation never waits for that.
+func (r *result) omittedFiles() (state moveState, omits bool) {
+	switch old := r.current; {
+	case compute.Notice(old) != nil:
+	case len(compute.Data(old).MissingPaths) > 0:
+		return movePathMissing, true
+	case compute.OmitsMounts(old) && !r.forced():
+		return moveMountsUnsaved, true
+	}
+	return 0, false
+}
+
 // stateOfHandover applies while the old guest is Fenced and the new one is Standby.
 func (s step) stateOfHandover(r *result) moveState {
 	old, data := r.current, compute.Data(r.current)
 	switch {
-	case data.FinalBackup != "":
+	case data.FinalBackup != "" && compute.LastWriteOf(old) == compute.WriteBackedUp:
+		if state, omits := r.omittedFiles(); omits && old.Status.Attempt.BackupStart != nil && !s.needsRollback(old) {
+			return state
+		}
 	case !data.FinalBackupFailed || !s.needsRollback(old):
 		return moveFinalBackup
 	case r.forced():
@@ -170,6 +193,10 @@ func (s step) stateAfterPromotion(r *result) moveState {
 		return stateOfAbort(r)
 	case oldIsActive:
 		return moveFencing // Someone has edited a role by hand.
+	case s.supersedesFailedMove(r) && (Finished(next) || compute.LastWriteOf(next) == compute.WriteBackedUp):
+		return moveSuperseded
+	case s.supersedesFailedMove(r):
+		return moveSavingFailed
 	case promotedFailure(next) != "" || compute.Departing(next) || compute.Role(next) == v1alpha1.DataFenced:
 		return moveFailed
 	case !compute.Claimed(next):
@@ -178,6 +205,17 @@ func (s step) stateAfterPromotion(r *result) moveState {
 		return movePaused
 	}
 	return moveStarting
+}
+
+// supersedesFailedMove reports whether the user data of the new guest has failed, and an edit asks for another guest than that one.
+func (s step) supersedesFailedMove(r *result) bool {
+	c, next := s.Deployment.contract(s.name), r.replacement
+	if compute.Reason(next, v1alpha1.ConditionConfigured) != v1alpha1.ReasonUserDataFailed || s.paused {
+		return false
+	}
+	sameGuest := next.Annotations[v1alpha1.AnnotationRequested] == fingerprint(contractSpec(s.Deployment, c))
+	sameData := c.Data != nil && slices.Equal(c.Data.Paths, next.Spec.Data.Paths) && c.Data.RestoreKey() == next.Spec.Data.RestoreKey()
+	return (!sameGuest || !sameData) && !s.wantsMove(r)
 }
 
 // stateOfAbort applies while the new guest of an aborted move can still be backed up.
@@ -216,7 +254,7 @@ func (s step) stateOfUndo(r *result) moveState {
 
 // stopped reports whether a guest of the contract is switched off or is about to be switched off.
 func (s step) stopped(cc *v1alpha1.ComputeContract) bool {
-	return compute.StoppedOrStopping(cc) || s.Deployment.contract(s.name).PowerState == v1alpha1.PowerStopped
+	return compute.StoppedOrStopping(cc) || s.wantsStop()
 }
 
 // standbyFailure returns why a Standby guest must not take over, or "" if it still can.

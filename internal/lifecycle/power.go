@@ -67,10 +67,12 @@ func (s step) syncPower(r *result) {
 		switch {
 		case cc == r.current && s.halts(cc):
 			want.PowerState = v1alpha1.PowerStopped
-		case s.committed() && compute.Role(cc) == v1alpha1.DataFenced && compute.Claimed(s.replacement):
+		case s.committed() && compute.Role(cc) == v1alpha1.DataFenced && (compute.Claimed(s.replacement) || compute.Data(cc).FenceID == compute.FenceOfStop):
 			continue // A restart would end the fence, and the guest would serve outdated data.
 		case cc == r.replacement && compute.Role(cc) == v1alpha1.DataFenced && !inEffect(r.replacementEntry):
 			continue // The same applies while the old guest is released.
+		case s.runsUntilItWorks(r, cc):
+			want.PowerState = ""
 		}
 		if cc.Spec.Power() != want {
 			r.acts = append(r.acts, Action{Do: SetPower, Contract: s.name, Name: cc.Name, UID: cc.UID, Power: want, Confirm: true})

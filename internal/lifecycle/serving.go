@@ -18,8 +18,10 @@ func (d *Deployment) Serving(contract string, named func(string) []*v1alpha1.Com
 	switch {
 	case c == nil || c.Spec.DataRole == v1alpha1.DataStandby || c.Spec.Release:
 		return nil
-	case !compute.Held(c) || compute.StoppedOrStopping(c):
+	case !compute.Held(c) || compute.StoppedOrStopping(c) || compute.StartedForBackup(c):
 		return nil
+	case d.contract(contract) != nil && d.contract(contract).PowerState == v1alpha1.PowerStopped:
+		return nil // The new guest of a move runs only until it works.
 	case c.Status.Endpoint == "" || len(c.Status.SSHHostKeys) == 0:
 		return nil
 	}

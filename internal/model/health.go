@@ -30,8 +30,19 @@ const ReasonRecordInvalid = "RecordInvalid"
 // User data that runs longer is assumed to be a long-running service.
 const UserDataTimeout = 10 * time.Minute
 
+// MaxUnsavedMounts limits status.data.unsavedMounts.
+const MaxUnsavedMounts = 10
+
 // LossRetention is how long a lost guest is reported.
 const LossRetention = 7 * 24 * time.Hour
+
+// LossExpired reports whether a loss is no longer reported. One that names a backup lasts as long as that backup is kept.
+func LossExpired(loss *v1alpha1.GuestLoss, now time.Time) bool {
+	if loss.Backup != "" && loss.KeptUntil != nil {
+		return !now.Before(loss.KeptUntil.Time)
+	}
+	return now.Sub(loss.At.Time) >= LossRetention
+}
 
 // Health is the verdict on an object. The zero value means that the object is in its desired state.
 type Health struct {

@@ -19,21 +19,66 @@ func (s Subject) ofContract(cc *v1alpha1.ComputeContract, now time.Time) []Probl
 		return nil
 	}
 	conditions := cc.Status.Conditions
+	if compute.PortsDismissed(cc) {
+		conditions = fault.With(conditions, v1alpha1.ConditionPortsReturned, nil)
+	}
 	data := s.firstMatch(dataRules, conditions, now)
 	switch offline := s.firstMatch(offlineRules, conditions, now); {
+	case compute.AwaitsFinalBackup(cc) && compute.RequiresFinalBackup(cc):
+		return found(s.blockedRelease(cc))
 	case compute.Departing(cc) && compute.Unreachable(cc):
 		return nil // The release ends by itself, and status.losses reports the outcome.
 	case compute.Departing(cc):
 		return found(data)
 	case !compute.Placed(cc):
 		return found(data, s.firstMatch(serviceRules, conditions, now))
-	case cc.Spec.PowerState == v1alpha1.PowerStopped:
+	case cc.Spec.PowerState == v1alpha1.PowerStopped, compute.PoweredOff(cc) && compute.Role(cc) == v1alpha1.DataFenced: // The move reports a start that it needs.
 		return found(data, s.firstMatch(contractRules, conditions, now))
 	case offline != nil:
 		return append(found(offline), s.pendingUpdates(conditions, now)...)
 	}
 	service := cmp.Or(s.firstMatch(serviceRules, conditions, now), s.unrecovered(cc), s.slowStart(cc, now))
+	explainResumed(service, cc)
 	return append(found(service, data, s.firstMatch(contractRules, conditions, now)), s.pendingUpdates(conditions, now)...)
+}
+
+// blockedRelease returns a problem if a final backup fails, and the release waits for it without a limit.
+func (s Subject) blockedRelease(cc *v1alpha1.ComputeContract) *Problem {
+	failure := compute.DataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp)
+	if cc.Status.Receipt == nil {
+		failure = compute.Condition(cc, v1alpha1.ConditionGuestReachable, isFalse)
+	}
+	if failure == nil {
+		return nil
+	}
+	p := &Problem{
+		Subject: s, Reason: failure.Reason, Severity: Warning, Since: failure.LastTransitionTime.Time,
+		Message: "the release waits for a final backup, because the host keeps no disk: " + failure.Message, Remedy: "Remove the cause, and the backup is retried",
+	}
+	switch {
+	case compute.Suspended(cc):
+		p.Remedy = "Ask the host to resume the guest"
+	case compute.Stopped(cc) && !compute.StartsForBackup(cc) && compute.StopBackup(cc) == "":
+		p.Remedy = "Remove any cause, and run `kubectl infra backup " + s.Object + "`, which starts the guest for that backup"
+	}
+	p.Remedy += ". To give up the changes since the last backup, end the guest with --skip-backup"
+	p.skipsBackup = true
+	return p
+}
+
+// resumePatience is how long after a guest has continued a failure of its checks can be the result of that.
+const resumePatience = time.Hour
+
+// explainResumed completes the problem of a guest's service, which may be nil.
+func explainResumed(p *Problem, cc *v1alpha1.ComputeContract) {
+	switch resumed := compute.Data(cc).ResumedAt; {
+	case p == nil:
+	case p.Reason == v1alpha1.ReasonPortsMissing:
+		p.missingPorts = cc
+		p.Remedy = "If you no longer need the port, run `kubectl infra status " + p.Object + " --dismiss`. " + p.Remedy
+	case resumed != nil && p.Since.Sub(resumed.Time).Abs() < resumePatience:
+		p.Message += "; " + compute.MessageResumed
+	}
 }
 
 // outage returns the service of the network that fails a contract, or nil. The contract may be nil.

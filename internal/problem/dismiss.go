@@ -9,8 +9,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Dismissible reports whether the problem is a loss, which no repair ends.
-func (p *Problem) Dismissible() bool { return p.LostAward != "" || p.Reason == ReasonDataShrank }
+// IsLoss reports whether the problem is a loss, which no repair ends.
+func (p *Problem) IsLoss() bool { return p.LostAward != "" || p.Reason == ReasonDataShrank }
+
+// Dismissible reports whether the user can end the problem by accepting it.
+func (p *Problem) Dismissible() bool { return p.IsLoss() || p.missingPorts != nil }
+
+// MissingPorts returns the ComputeContract whose ports have not returned, or nil for any other problem.
+func (p *Problem) MissingPorts() *v1alpha1.ComputeContract { return p.missingPorts }
 
 // isDismissed reports whether the user has dismissed the loss that an award or a backup identifies.
 func isDismissed(d *view.Deployment, id string) bool {

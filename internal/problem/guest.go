@@ -103,10 +103,12 @@ func (g *guest) isLostBy(loss Problem) bool {
 func (g *guest) problems() []Problem {
 	problems := g.ofContract(g.current, g.now)
 	for i := range problems {
-		if g.deployment.IsProject() {
+		if g.deployment.IsProject() && !problems[i].skipsBackup {
 			g.adaptToProject(&problems[i])
 		}
-		if problems[i].Reason == v1alpha1.ReasonSuperseded && compute.StartedEmpty(g.current) {
+		if problems[i].skipsBackup {
+			problems[i].Command = g.skipBackupCommand()
+		} else if problems[i].Reason == v1alpha1.ReasonSuperseded && compute.StartedEmpty(g.current) {
 			problems[i].preferStoredData()
 		}
 	}
@@ -123,6 +125,17 @@ func (g *guest) problems() []Problem {
 		}
 	}
 	return problems
+}
+
+// skipBackupCommand repeats the command that has released the guest, without its final backup.
+func (g *guest) skipBackupCommand() []string {
+	switch c := g.deployment.Declared(g.Contract); {
+	case g.deployment.Meta.DeletionTimestamp != nil:
+		return []string{"delete", g.deployment.Arg(), "--skip-backup"}
+	case c == nil || c.State == v1alpha1.ContractReleased:
+		return g.command("release NAME --skip-backup")
+	}
+	return g.command("stage NAME --skip-backup")
 }
 
 // adaptToProject replaces the remedies that do not suit a Compose project.

@@ -27,7 +27,7 @@ func (w *Workspace) ofLosses(d *view.Deployment, shadowed bool, now time.Time) (
 		return nil
 	}
 	for _, loss := range d.Status.Losses {
-		if isDismissed(d, loss.Award) || now.Sub(loss.At.Time) >= model.LossRetention {
+		if isDismissed(d, loss.Award) || model.LossExpired(&loss, now) {
 			continue
 		}
 		p := Problem{
@@ -36,6 +36,8 @@ func (w *Workspace) ofLosses(d *view.Deployment, shadowed bool, now time.Time) (
 			Message: fmt.Sprintf("%s, so its writes from %s to %s are missing", cmp.Or(lossCauses[loss.Reason], "the guest was lost"), timeText(loss.Since), timeText(loss.At)),
 		}
 		switch undeleted := w.undeletedAs(loss.Award); {
+		case loss.Backup != "":
+			p.describeAbortedWrites(loss)
 		case undeleted != "":
 			p.Message += "; its disk now runs as " + undeleted
 			p.Remedy, p.Command = "Copy what you need from that guest, and dismiss this problem", p.command("status NAME --dismiss")
@@ -54,6 +56,16 @@ func (w *Workspace) ofLosses(d *view.Deployment, shadowed bool, now time.Time) (
 		problems = append(problems, p)
 	}
 	return problems
+}
+
+// describeAbortedWrites names the backup of a guest whose move an edit has aborted.
+func (p *Problem) describeAbortedWrites(loss v1alpha1.GuestLoss) {
+	id := view.ShortID(loss.Backup)
+	p.Reason, p.Severity, p.Deadline = v1alpha1.ReasonMoveAborted, Warning, timeOf(loss.KeptUntil)
+	p.Message = fmt.Sprintf("an edit has aborted a failed move, so only backup %s has what the failed guest wrote since %s", id, timeText(loss.Since))
+	p.Remedy = fmt.Sprintf("If you need those writes, copy them from a guest that you create with `kubectl infra create %s-failed --from %[1]s/%s@%s`. Then dismiss this problem",
+		p.Name, p.Contract, id)
+	p.Command = p.command("status NAME --dismiss")
 }
 
 // ofDeletedInfras returns a problem for each loss that an AtprotoRepo remembers.

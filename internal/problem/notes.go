@@ -22,6 +22,8 @@ var noteRules = []rule{
 	{condition: fault.ConditionImagesCurrent, reason: fault.ReasonNewerImages, severity: Note, remedy: "Update the project", command: "deploy NAME --pull --rollback-on-failure"},
 	{condition: fault.ConditionImagesCurrent, reason: fault.ReasonImagesSkipped, severity: Note,
 		remedy: "Wait for corrected images, or try these again", command: "deploy NAME --pull --retry --rollback-on-failure"},
+	{condition: v1alpha1.ConditionRestored, status: isTrue, reason: fault.ReasonBackupUnreadable, lasts: fault.EventDuration, severity: Note,
+		remedy: "Update the project's images", command: "deploy NAME --pull --rollback-on-failure"},
 	{condition: fault.ConditionRestartRequired, status: isTrue, severity: Note, remedy: "Restart the guest", command: "restart NAME"},
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Severity tells how urgent a problem is.
@@ -70,6 +71,10 @@ type Problem struct {
 
 	// replaces is true if only a new guest ends the problem.
 	replaces bool
+	// skipsBackup is true if the remedy ends with the command that gives up a final backup.
+	skipsBackup bool
+	// missingPorts is the ComputeContract of the problem PortsMissing.
+	missingPorts *v1alpha1.ComputeContract
 }
 
 // Subject is the object that has a problem.

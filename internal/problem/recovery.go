@@ -26,7 +26,7 @@ func (w *Workspace) Recovered(p *Problem) bool {
 	switch {
 	case p.Reason == ReasonKeyNotExported && p.Kind == accounts.Kind:
 		return w.Key == KeyExported || w.Unread[view.ComputeContracts] == nil && !w.UsesRecoveryKey()
-	case p.Dismissible():
+	case p.IsLoss():
 		return true
 	case p.Kind == view.AtprotoRepos.Name:
 		i := slices.IndexFunc(w.Repos, func(r v1alpha1.AtprotoRepo) bool { return r.Name == p.Name })

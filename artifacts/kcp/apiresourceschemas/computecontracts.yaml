@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-04fefde5.computecontracts.socialweb.computer
+  name: v1alpha1-758dbbfd.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -481,6 +481,22 @@ spec:
                   description: awardedAt is when the bid was accepted.
                   format: date-time
                   type: string
+                backupStart:
+                  description: backupStart is set if a guest that was off has been
+                    started for its last backup.
+                  properties:
+                    at:
+                      description: at is when the start was requested.
+                      format: date-time
+                      type: string
+                    request:
+                      description: request identifies the stop, the move or the release
+                        that needs the backup. Each starts the guest once.
+                      type: string
+                  required:
+                  - at
+                  - request
+                  type: object
                 bid:
                   description: bid is the accepted bid. It is absent until a bid is
                     accepted.
@@ -651,6 +667,17 @@ spec:
                     the guest was configured. The guest is stopped after its user
                     data finishes.
                   type: boolean
+                stopOutcome:
+                  description: |-
+                    stopOutcome tells whether a backup has preceded the stop that power requests: BackedUp or NotBackedUp. It is absent if the user has skipped that backup, or if the outcome is unknown.
+
+                    Possible enum values:
+                     - `"BackedUp"` means that status.data.stopBackup has the guest's last write.
+                     - `"NotBackedUp"` means that the backup has failed or was impossible.
+                  enum:
+                  - BackedUp
+                  - NotBackedUp
+                  type: string
                 subject:
                   description: subject tells readers of the award which contract the
                     guest is for. It is absent if no deployment owns the ComputeContract.
@@ -852,8 +879,8 @@ spec:
                   type: string
                 finalBackup:
                   description: finalBackup is the ID of the complete, consistent backup
-                    that contains the last state of a fenced guest. It is cleared
-                    if the fence is lost.
+                    that contains the last state of a fenced or stopped guest. It
+                    is cleared if the guest may have continued.
                   type: string
                 finalBackupFailed:
                   description: finalBackupFailed is true if a rollback or an abort
@@ -892,7 +919,7 @@ spec:
                   type: object
                 listeningPorts:
                   description: listeningPorts lists at most 64 TCP ports on which
-                    the guest listened before its last fence.
+                    the guest listened before its programs were last ended.
                   items:
                     format: int32
                     type: integer
@@ -909,6 +936,10 @@ spec:
                     type: string
                   type: array
                   x-kubernetes-list-type: atomic
+                mountsUnknown:
+                  description: mountsUnknown is true if the guest has failed to list
+                    its unsaved mounts.
+                  type: boolean
                 observedBackup:
                   description: observedBackup is the last handled value of the annotation
                     infra.socialweb.computer/backup.
@@ -967,6 +998,26 @@ spec:
                   description: restoring is the ID of the backup that was chosen for
                     this guest, or "none".
                   type: string
+                resumedAt:
+                  description: resumedAt is when the guest last continued after its
+                    programs were ended.
+                  format: date-time
+                  type: string
+                stopBackup:
+                  description: stopBackup is the backup for stopGeneration. It is
+                    absent unless that backup is complete and consistent.
+                  properties:
+                    id:
+                      description: id is the ID of the backup.
+                      type: string
+                    settings:
+                      description: settings is a digest of the paths, the exclusions
+                        and the location that the backup used.
+                      type: string
+                  required:
+                  - id
+                  - settings
+                  type: object
                 stopGeneration:
                   description: stopGeneration is the last metadata.generation for
                     which the backup before a stop was taken or given up.
@@ -978,6 +1029,14 @@ spec:
                   items:
                     format: int32
                     type: integer
+                  type: array
+                  x-kubernetes-list-type: atomic
+                unsavedMounts:
+                  description: unsavedMounts lists at most 10 paths that a Compose
+                    project mounts, and that have files outside spec.data.paths. It
+                    is updated before a move or a stop.
+                  items:
+                    type: string
                   type: array
                   x-kubernetes-list-type: atomic
                 verified:

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-00ceacab.ephemeralinfras.socialweb.computer
+  name: v1alpha1-cb1a3cd9.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -1097,6 +1097,10 @@ spec:
                           type: string
                         type: array
                         x-kubernetes-list-type: atomic
+                      stopped:
+                        description: stopped is true if the guest was stopped when
+                          it moved. The new guest then stops as soon as it works.
+                        type: boolean
                       userData:
                         description: userData is the guest's user data.
                         type: string
@@ -1199,7 +1203,7 @@ spec:
                 seven days. Not published.
               items:
                 description: GuestLoss records a guest that ended against your wishes,
-                  or whose last writes have no backup.
+                  or whose last writes the next guest lacks.
                 properties:
                   at:
                     description: at is when the loss was noticed.
@@ -1208,6 +1212,10 @@ spec:
                   award:
                     description: award is the record key of the lost guest's award.
                       You can pass it to `kubectl infra undelete --award`.
+                    type: string
+                  backup:
+                    description: backup is the ID of the final backup of a guest whose
+                      failed move an edit has aborted.
                     type: string
                   contract:
                     description: contract is the name of the contract.
@@ -1218,7 +1226,8 @@ spec:
                     format: date-time
                     type: string
                   reason:
-                    description: reason is HostEnded, GuestUnreachable or FinalBackupFailed.
+                    description: reason is HostEnded, GuestUnreachable, FinalBackupFailed
+                      or MoveAborted.
                     type: string
                   since:
                     description: since is the time of the guest's last backup, or

@@ -22,18 +22,22 @@ func dataFate(c *v1alpha1.ComputeContract) string {
 	switch {
 	case c.Spec.Data == nil:
 		return ""
+	case compute.StopBackup(c) != "":
+		return "the backup from its stop has its last changes; backups are kept"
 	case model.Enabled(c.Annotations[v1alpha1.AnnotationSkipFinalBackup]):
 		return "no final backup is taken" + unsaved(c) + "; earlier backups are kept"
-	case meta.IsStatusConditionTrue(c.Status.Conditions, v1alpha1.ConditionGuestStopped):
-		return "no final backup is taken of a stopped guest" + unsaved(c) + "; earlier backups are kept"
-	case meta.IsStatusConditionFalse(c.Status.Conditions, v1alpha1.ConditionGuestReachable):
-		return "the guest does not answer for a final backup" + unsaved(c) + "; earlier backups are kept"
+	case compute.LastWriteOf(c) == compute.WriteOnDisk:
+		return compute.MessageBackupStart + "; backups are kept"
+	case compute.Stopped(c):
+		return "no final backup is taken of this stopped guest" + unsaved(c) + waitsForUser(c) + "; earlier backups are kept"
+	case compute.Unreachable(c):
+		return "the guest does not answer for a final backup" + unsaved(c) + waitsForUser(c) + "; earlier backups are kept"
 	}
 	return "a final backup is attempted first; backups are kept" + missingPaths(c)
 }
 
 // unreachedGuests returns the warnings for adopted guests with data that a write ends before the first
-// login. Their contracts are not Deployed yet, and their release does not wait for a backup.
+// login. Their contracts are not Deployed yet.
 func (w Warner) unreachedGuests(ctx context.Context, old, updated *deployment) (warnings []string) {
 	for _, r := range old.status.Requests {
 		if was := old.requested(r.Contract); was == nil || was.Data == nil || updated.requested(r.Contract) != nil {
@@ -46,11 +50,19 @@ func (w Warner) unreachedGuests(ctx context.Context, old, updated *deployment) (
 		adopted := compute.Adopted(c) && !compute.Undeleting(c) && c.Status.Attempt != nil
 		if adopted && c.Status.Receipt == nil && !compute.Departing(c) {
 			g := guest{Deployment: argument(old.kind, old.Name), Contract: r.Contract, Award: path.Base(c.Status.Attempt.RFP.URI)}
-			g.Data = "no final backup is taken, because this installation has not logged in to the guest yet; earlier backups are kept"
+			g.Data = "its final backup waits, because this installation has not logged in to the guest yet; backups are kept"
 			warnings = append(warnings, g.Warning())
 		}
 	}
 	return warnings
+}
+
+// waitsForUser returns a clause if a guest that cannot be backed up does not end by itself, and otherwise "".
+func waitsForUser(c *v1alpha1.ComputeContract) string {
+	if compute.RequiresFinalBackup(c) {
+		return ", and the release waits for that backup or for --skip-backup"
+	}
+	return ""
 }
 
 // unsaved returns a clause that says which changes no backup has, or "" if no backup is known.
@@ -89,6 +101,8 @@ func (w Warner) contractDataFate(ctx context.Context, old, updated *deployment, 
 		return "the new guest starts without data; backups are kept"
 	case from != "":
 		return fmt.Sprintf("the new guest starts from backup %s, without later changes", from)
+	case compute.PoweredOff(c):
+		return "the directories in data.paths move to the new guest; " + compute.MessageBackupStart
 	}
 	return "the directories in data.paths move to the new guest" + missingPaths(c)
 }

@@ -43,7 +43,7 @@ func (s *Server) backupKeys(ctx context.Context, name string, _ none) (any, erro
 var instructions = []string{
 	v1alpha1.AnnotationBackup, v1alpha1.AnnotationClaimBackups, v1alpha1.AnnotationSkipFinalBackup, v1alpha1.AnnotationAbortMove,
 	v1alpha1.AnnotationAbortedMove, v1alpha1.AnnotationStopFirst, v1alpha1.AnnotationForceMove, v1alpha1.AnnotationSkipStopBackup,
-	v1alpha1.AnnotationReadSecret, model.AnnotationAcceptAddress, model.AnnotationCheckNow, model.AnnotationDropDamagedBackups,
+	v1alpha1.AnnotationReadSecret, model.AnnotationAcceptAddress, model.AnnotationCheckNow, model.AnnotationDropDamagedBackups, v1alpha1.AnnotationDismissedLosses,
 }
 
 // instruct sets one of those annotations on a ComputeContract.

@@ -142,8 +142,12 @@ func explainSilence(name, endpoint string, err error) string {
 	return name + " does not answer although its port is open, so it may have run out of memory, or its host out of disk space. If that lasts and the host has space, restart it."
 }
 
-// Dismiss stops a loss from being a problem. It updates both the server and the workspace.
-func Dismiss(ctx context.Context, c *client.Client, w *problem.Workspace, p *problem.Problem) error {
+// Dismiss ends a problem that is Dismissible. It updates both the server and the workspace.
+func Dismiss(ctx context.Context, c, contracts *client.Client, w *problem.Workspace, p *problem.Problem) error {
+	if cc := p.MissingPorts(); cc != nil {
+		metav1.SetMetaDataAnnotation(&cc.ObjectMeta, v1alpha1.AnnotationDismissedLosses, compute.PortsDismissal(cc))
+		return contracts.Recovery().Instruct(ctx, cc.Name, v1alpha1.AnnotationDismissedLosses, compute.PortsDismissal(cc))
+	}
 	for i := range w.Repos {
 		if key := recovery.LossAnnotation(p.LostAward); w.Repos[i].Annotations[key] != "" {
 			delete(w.Repos[i].Annotations, key)

@@ -65,6 +65,9 @@ func Backup(ctx context.Context, c *client.Client, g client.DeclaredGuest, claim
 	if err != nil {
 		return nil, err
 	}
+	if p.Current != nil && compute.AwaitsFinalBackup(p.Current) && !claim {
+		return nil, retryFinalBackup(ctx, p, o)
+	}
 	if err := CheckBackup(p); err != nil {
 		return nil, err
 	}
@@ -110,6 +113,18 @@ func Backup(ctx context.Context, c *client.Client, g client.DeclaredGuest, claim
 		o.Warn("the backup is inconsistent, because files changed while it was taken and data.maxPauseSeconds is 0")
 	}
 	return &backup, nil
+}
+
+// retryFinalBackup lets the release of a guest that is off start it for its final backup.
+func retryFinalBackup(ctx context.Context, p *client.GuestPair, o *client.DataOptions) error {
+	if compute.Suspended(p.Current) {
+		return p.Unavailable(p.Current)
+	}
+	if compute.Stopped(p.Current) && compute.StopBackup(p.Current) == "" {
+		o.Warn(compute.MessageBackupStart)
+	}
+	o.Warn(p.String() + " is being released, so it ends after this backup")
+	return o.Instruct(ctx, p.Current, v1alpha1.AnnotationBackup, rand.Text())
 }
 
 // FlawError means that a backup was stored, but may not restore the whole service.

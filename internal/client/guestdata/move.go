@@ -29,7 +29,7 @@ func requireReplace(p *client.GuestPair) error {
 
 // checkHandover returns an error if the contract's data cannot be passed to a new guest now.
 func checkHandover(p *client.GuestPair) error {
-	if err := p.RequireData(); err != nil || !p.Running() {
+	if err := p.RequireData(); err != nil || !p.Running() || compute.MovesWhileOff(p.Current) {
 		return err
 	}
 	if err := p.Unavailable(p.Current); err != nil {
@@ -146,6 +146,9 @@ func awaitReplacement(ctx context.Context, c *client.Client, p *client.GuestPair
 		return withOutage(p, progress), err
 	})
 	result.Completed = result.Completed && o.Wait
+	if result.Completed && serving != nil {
+		client.WarnOfRestore(serving, o.Warn)
+	}
 	if changes := changedPorts(p.DeclaredGuest, p.Current, serving); changes != "" {
 		o.Warn(changes)
 	}
@@ -243,13 +246,11 @@ func abortOf(p, before *client.GuestPair) (client.Progress, error) {
 		return client.Progress{Obstacle: "the new guest may still serve until its host confirms its end; --force continues without that"}, nil
 	case p.Next != nil || old.Spec.DataRole == v1alpha1.DataFenced:
 		return withOutage(p, client.Progress{Step: "Stopping the new guest"}), nil
-	case compute.RepeatsUserData(old):
-		return client.Progress{Step: "Applying the user data"}, nil
 	case failed(old) != nil && failed(before.Current) == nil:
-		return client.Progress{}, fmt.Errorf("the old guest continues, but its user data failed when it ran again: %s: see kubectl infra logs %s",
+		return client.Progress{}, fmt.Errorf("the old guest continues, but its user data was interrupted, and does not run again: %s: see kubectl infra logs %s",
 			printable.Line(failed(old).Message), p.Args())
 	case compute.Data(old).FinalBackup == "" && !compute.MayBeFenced(old):
-		return client.Progress{Ready: true}, nil
+		return client.ResumeOf(old), nil
 	}
 	if c := client.DataProblem(old.Status.Conditions); c != nil && compute.Data(old).Progress == nil {
 		return client.Blocked(c.Message), nil

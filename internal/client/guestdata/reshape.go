@@ -31,7 +31,7 @@ func Reshape(ctx context.Context, c *client.Client, g client.DeclaredGuest, edit
 		if err := o.Contracts.CheckAccount(ctx, p.Current); err != nil {
 			return nil, err
 		}
-		if err := confirmReplacement(ctx, o, p, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {
+		if err := confirmHandover(ctx, o, p, "The new size, host or ports require a move of %s to a new guest.", p.Deployment.Name); err != nil {
 			return nil, err
 		}
 	}

@@ -221,8 +221,8 @@ func Restore(ctx context.Context, c *client.Client, g client.DeclaredGuest, from
 }
 
 func confirmRestore(ctx context.Context, p *client.GuestPair, r *BackupRef, o *client.DataOptions) error {
-	if p.Spec.PowerState == v1alpha1.PowerStopped {
-		return fmt.Errorf("nothing was changed, because the new guest would be stopped too: run `kubectl infra start %s` first", p.Args())
+	if p.Spec.PowerState == v1alpha1.PowerStopped && compute.StopBackup(p.Current) == "" {
+		return fmt.Errorf("nothing was changed, because no backup has the last changes of the stopped guest: run `kubectl infra start %s` first", p.Args())
 	}
 	if c := client.DataProblem(p.Current.Status.Conditions); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
 		return fmt.Errorf("the storage has no backups of %s, so nothing was changed: correct the location, "+

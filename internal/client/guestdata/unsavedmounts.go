@@ -10,7 +10,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
-	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -24,49 +23,45 @@ const (
 // WarnOfUnsavedMounts names the mounts of a Compose project whose files end with the guests of the given contracts.
 // The client must serve the ComputeContracts.
 func WarnOfUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string, warn func(string)) {
-	if names := nameUnsavedMounts(ctx, c, d, contracts, warn); names != "" {
+	switch names, err := nameUnsavedMounts(ctx, c, d, contracts); {
+	case err != nil:
+		warn(fmt.Sprintf("the guest of %s has not listed its mounts; if a service mounts an absolute path outside data.paths, the files there end with the guest", d.Name))
+	case names != "":
 		warn(fmt.Sprintf("%s loses the files in %s with its guest, because they are not backed up; "+
 			"to keep them, first add their directories to data.paths: kubectl edit infra %[1]s", d.Name, names))
 	}
 }
 
-// nameUnsavedMounts returns the names of those mounts, or "". It only warns if the guest does not list them, because a broken
-// guest must remain replaceable.
-func nameUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string, warn func(string)) string {
+// nameUnsavedMounts returns the names of those mounts, or "".
+func nameUnsavedMounts(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) (string, error) {
 	if !d.IsProject() || !d.HasData(client.GuestContract) || !slices.Contains(contracts, client.GuestContract) {
-		return ""
+		return "", nil
 	}
-	paths, err := unsavedMounts(ctx, c, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract})
-	if err != nil {
-		warn(fmt.Sprintf("the guest of %s has not listed its mounts; if a service mounts an absolute path outside data.paths, the files there end with the guest", d.Name))
-		return ""
-	}
-	return nameUserMounts(paths)
-}
-
-func unsavedMounts(ctx context.Context, c *client.Client, g client.DeclaredGuest) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, unsavedMountsTimeout)
 	defer cancel()
-	p, err := c.DeclaredPair(ctx, g)
-	if err != nil || !p.Running() {
-		return nil, err
-	}
-	if compute.Unreachable(p.Current) {
-		return nil, client.ErrGuestUnreachable
+	p, err := c.DeclaredPair(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract})
+	switch {
+	case err != nil || !p.Running():
+		return "", err
+	case compute.StopBackup(p.Current) != "" && !compute.Data(p.Current).MountsUnknown:
+		return nameUserMounts(compute.Data(p.Current).UnsavedMounts), nil
+	case compute.Unreachable(p.Current) || compute.Stopped(p.Current):
+		return "", client.ErrGuestUnreachable
 	}
 	conn, err := guestaccess.Dial(ctx, c, client.DirectGuest{ComputeContract: p.Current})
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer conn.Close() //nolint:errcheck // the result is known
-	return conn.UnsavedMounts(ctx, p.Spec.Data.Paths)
+	paths, err := conn.UnsavedMounts(ctx, p.Spec.Data.Paths)
+	return nameUserMounts(paths), err
 }
 
-// nameUserMounts lists the paths that do not belong to the guest's system. They come from the guest, so it also omits invalid ones.
+// nameUserMounts lists paths. They come from the guest, so it omits invalid ones.
 func nameUserMounts(paths []string) string {
 	var names []string
 	for _, path := range paths {
-		if !project.IsSystemMount(path) && v1alpha1.CheckDataPath(path) == nil {
+		if v1alpha1.CheckDataPath(path) == nil {
 			names = append(names, strconv.Quote(path))
 		}
 	}
@@ -83,9 +78,12 @@ func confirmReplacement(ctx context.Context, o *client.DataOptions, p *client.Gu
 }
 
 // confirmHandover is like confirmReplacement, for a move or a resize. The user expects such a change to keep the
-// project's files, so it is refused if it would lose some.
+// project's files, so it is refused if it would lose some. If the guest does not tell, the move itself waits until it does.
 func confirmHandover(ctx context.Context, o *client.DataOptions, p *client.GuestPair, format string, args ...any) error {
-	if names := nameUnsavedMounts(ctx, o.Contracts, p.Deployment, []string{p.Contract}, o.Warn); names != "" {
+	if o.Force || compute.Notice(p.Current) != nil {
+		return confirmReplacement(ctx, o, p, format, args...)
+	}
+	if names, _ := nameUnsavedMounts(ctx, o.Contracts, p.Deployment, []string{p.Contract}); names != "" {
 		return fmt.Errorf("nothing was changed, because %s would lose the files in %s, which are not backed up: "+
 			"add their directories to data.paths with `kubectl edit infra %[1]s`, or deploy the project without these mounts", p.Deployment.Name, names)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
@@ -18,15 +19,33 @@ import (
 // before the change that ends the guests. If that change fails, call the returned function, which
 // removes the marks. The client must serve the ComputeContracts.
 func SkipFinalBackups(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) (undo func() error, err error) {
+	return markGuests(ctx, c, d, contracts, v1alpha1.AnnotationSkipFinalBackup, func(*v1alpha1.ComputeContract) string { return "true" })
+}
+
+// SkipStopBackups is like SkipFinalBackups, for a change that stops the guests. The mark comes first, because the
+// backup would start a guest that has powered itself off.
+func SkipStopBackups(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) (undo func() error, err error) {
+	return markGuests(ctx, c, d, contracts, v1alpha1.AnnotationSkipStopBackup, stopGeneration)
+}
+
+// stopGeneration returns the generation of a ComputeContract that requests its stop, or is expected to.
+func stopGeneration(cc *v1alpha1.ComputeContract) string {
+	if cc.Spec.PowerState == v1alpha1.PowerStopped {
+		return strconv.FormatInt(cc.Generation, 10)
+	}
+	return strconv.FormatInt(cc.Generation+1, 10)
+}
+
+func markGuests(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string, key string, value func(*v1alpha1.ComputeContract) string) (undo func() error, err error) {
 	var marked []*v1alpha1.ComputeContract
 	o := &client.DataOptions{Contracts: c}
 	undo = func() (err error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
 		for _, cc := range marked {
-			if failed := o.Instruct(ctx, cc, v1alpha1.AnnotationSkipFinalBackup, ""); failed != nil && !client.IsAbsent(failed) {
-				err = errors.Join(err, fmt.Errorf("the guest may still end without a final backup; to prevent that, run `kubectl annotate computecontract %s %s-`: %w",
-					cc.Name, v1alpha1.AnnotationSkipFinalBackup, failed))
+			if failed := o.Instruct(ctx, cc, key, ""); failed != nil && !client.IsAbsent(failed) {
+				err = errors.Join(err, fmt.Errorf("the guest may still skip its last backup; to prevent that, run `kubectl annotate computecontract %s %s-`: %w",
+					cc.Name, key, failed))
 			}
 		}
 		return err
@@ -36,9 +55,9 @@ func SkipFinalBackups(ctx context.Context, c *client.Client, d *client.Deploymen
 			continue
 		}
 		cc, err := c.ComputeContract(ctx, r.ComputeContract)
-		if err == nil && cc.UID == r.UID && cc.Spec.Data != nil && !model.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup]) {
+		if err == nil && cc.UID == r.UID && cc.Spec.Data != nil && cc.Annotations[key] != value(cc) {
 			marked = append(marked, cc)
-			err = o.Instruct(ctx, cc, v1alpha1.AnnotationSkipFinalBackup, "true")
+			err = o.Instruct(ctx, cc, key, value(cc))
 		}
 		if err != nil && !client.IsAbsent(err) {
 			return nil, errors.Join(err, undo())
@@ -78,6 +97,8 @@ func FollowFinalBackups(ctx context.Context, x *Deletion, o *client.DataOptions)
 			}
 			if transfer, ok := client.TransferOf(cc); ok {
 				o.Report(transfer)
+			} else if compute.StartedForBackup(cc) {
+				o.Report(client.Progress{Step: client.StepBackupStart})
 			}
 			return false, nil
 		})

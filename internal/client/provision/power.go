@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -58,6 +57,7 @@ func Restart(_ *client.Deployment, c *v1alpha1.Contract) map[string]string {
 func AwaitPower(ctx context.Context, c *client.Client, name string, want v1alpha1.AwardPower, warn func(string)) error {
 	waiting := "no controller has responded; check that infra-controller is running"
 	var warned, outage string
+	var started bool
 	err := client.Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
 		cc, err := c.ComputeContract(ctx, name)
 		switch {
@@ -74,6 +74,10 @@ func AwaitPower(ctx context.Context, c *client.Client, name string, want v1alpha
 		outage = client.RecordsObstacle(cc)
 		if outage != "" && outage != previous {
 			warn(outage)
+		}
+		if !started && compute.StartedForBackup(cc) && want.PowerState == v1alpha1.PowerStopped {
+			started = true
+			warn("the guest was off; " + compute.MessageBackupStart)
 		}
 		applied := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionPowerApplied)
 		switch {
@@ -147,7 +151,7 @@ func SkipStopBackup(ctx context.Context, c *client.Client, name string) error {
 		case cc.Spec.PowerState != v1alpha1.PowerStopped:
 			return false, nil
 		}
-		return true, c.Recovery().Instruct(ctx, name, v1alpha1.AnnotationSkipStopBackup, strconv.FormatInt(cc.Generation, 10))
+		return true, c.Recovery().Instruct(ctx, name, v1alpha1.AnnotationSkipStopBackup, stopGeneration(cc))
 	})
 }
 

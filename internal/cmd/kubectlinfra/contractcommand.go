@@ -104,6 +104,9 @@ func (m *contractCommand) run(ctx context.Context, f *factory, c *client.Client,
 	if err != nil {
 		return err
 	}
+	if !m.endsGuests() {
+		skipper.mark = provision.SkipStopBackups
+	}
 	result, err := provision.ChangeContracts(ctx, c, t, &provision.ContractChange{
 		Edit: m.fields, Contracts: contracts, All: m.all, DryRun: string(m.dryRun), FieldManager: m.fieldManager,
 		Confirm: func(ctx context.Context, d *client.Deployment, changed []string) error {

@@ -92,7 +92,7 @@ func (m *dataCommand) addMoveFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&m.stopFirst, "stop-first", false, "If the host has no room for both guests, end the old one after its final backup, before the new one starts. "+
 		"The downtime is then longer, and another tenant can take the slot.")
 	cmd.Flags().BoolVar(&m.force, "force", false, "Continue a restore or an abort although the other guest may still serve, "+
-		"or has writes that neither a backup nor a kept disk contains.")
+		"or has writes that neither a backup nor a kept disk contains. Also move a project without the files of mounts that are not backed up.")
 }
 
 // dataOptions returns options that print warnings and progress to standard error.

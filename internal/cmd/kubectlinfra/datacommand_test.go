@@ -286,7 +286,7 @@ func testAbortMove(t *testing.T, p plugin) {
 	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = nil })
 	b.shows(t, "contract/db move aborted\n")
 
-	// The old guest runs its user data again, which fails this time.
+	// The move has interrupted the user data of the old guest.
 	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = next })
 	b = p.background(t, "move", g.name, "--abort")
 	b.shows(t, "Stopping the new guest")
@@ -294,7 +294,7 @@ func testAbortMove(t *testing.T, p plugin) {
 		s.Conditions = condition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, "exit code 125")
 	})
 	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = nil })
-	b.shows(t, "failed when it ran again: exit code 125")
+	b.shows(t, "was interrupted, and does not run again: exit code 125")
 }
 
 // Each command is invalid for the guest. It must name the remedy, and must not change the contract.

@@ -19,8 +19,8 @@ import (
 // powerCommand is one run of a verb that changes the power state of guests.
 type powerCommand struct {
 	contractCommand
-	wait, skipStopBackup bool
-	timeout              time.Duration
+	wait    bool
+	timeout time.Duration
 }
 
 // newPower returns the command for a verb that changes the power state of guests.
@@ -33,8 +33,8 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 	cmd.Flags().BoolVar(&m.wait, "wait", true, "Wait until the host has applied the change. If a project starts, also wait for its services, and fail unless they work.")
 	cmd.Flags().DurationVar(&m.timeout, "timeout", 10*time.Minute, "The length of time to wait before giving up.")
 	if m.stops() {
-		cmd.Long += " A guest with data is backed up first."
-		cmd.Flags().BoolVar(&m.skipStopBackup, "skip-backup", false, "Stop a guest with data without backing it up first.")
+		cmd.Long += " A guest with data is backed up first. If it has powered itself off, it is started for that backup."
+		cmd.Flags().BoolVar(&m.skipBackup, "skip-backup", false, "Stop a guest with data without backing it up first.")
 	} else {
 		cmd.Long += " The command refuses a contract that has no guest. With --all, it fails only if no contract has one."
 		m.check = m.checkGuests
@@ -59,7 +59,7 @@ func (m *powerCommand) checkGuests(_ context.Context, _ *client.Client, d *clien
 }
 
 func (m *powerCommand) awaitAll(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {
-	if !m.wait && !m.skipStopBackup {
+	if !m.wait && !m.skipBackup {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
@@ -105,7 +105,7 @@ func requestOf(d *client.Deployment, contract string) v1alpha1.ContractRequest {
 
 // follow waits until a guest has the contract's power state, and until the services of a running project work.
 func (m *powerCommand) follow(ctx context.Context, c *client.Client, d *client.Deployment, computeContract string, contract *v1alpha1.Contract) (err error) {
-	if m.skipStopBackup {
+	if m.skipBackup {
 		err = provision.SkipStopBackup(ctx, c, computeContract)
 	}
 	if err == nil && m.wait {

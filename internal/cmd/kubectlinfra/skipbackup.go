@@ -8,26 +8,30 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 )
 
+// markBackups is provision.SkipFinalBackups or provision.SkipStopBackups.
+type markBackups func(context.Context, *client.Client, *client.Deployment, []string) (undo func() error, _ error)
+
 // backupSkipper implements --skip-backup. Its zero value does nothing.
 type backupSkipper struct {
 	contracts *client.Client
+	mark      markBackups
 	undos     []func() error
 }
 
 func (f *factory) backupSkipper(c *client.Client, enabled bool) (s *backupSkipper, err error) {
-	s = &backupSkipper{}
+	s = &backupSkipper{mark: provision.SkipFinalBackups}
 	if enabled {
 		s.contracts, err = f.contracts(c)
 	}
 	return s, err
 }
 
-// skip marks the guests of contracts that are about to end.
+// skip marks the guests of contracts that are about to end or to stop.
 func (s *backupSkipper) skip(ctx context.Context, d *client.Deployment, contracts []string) error {
 	if s.contracts == nil {
 		return nil
 	}
-	undo, err := provision.SkipFinalBackups(ctx, s.contracts, d, contracts)
+	undo, err := s.mark(ctx, s.contracts, d, contracts)
 	if err == nil {
 		s.undos = append(s.undos, undo)
 	}

@@ -39,7 +39,8 @@ func newStatus(f *factory, s Streams) *cobra.Command {
 		Long: "Show the problems of your guests, accounts and offers, each with its deadline and a remedy. With names, show only the " +
 			"problems of those guests, and ask them whether they have run out of disk space or memory. The exit code is 1 if there is a problem. " +
 			"Notes, such as one about newer images, do not change it.\n\n" +
-			"A guest that was lost with some of its data stays a problem for seven days, or until you dismiss the loss.",
+			"A guest that was lost with some of its data stays a problem for seven days, or until you dismiss the loss. " +
+			"You can also dismiss a port that has not returned after a move or an abort.",
 		Example: "  kubectl infra status\n  kubectl infra status db -o json\n  kubectl infra status db --dismiss",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains([]string{"", "json", "yaml"}, o.output) {
@@ -113,7 +114,7 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 		return nil, err
 	}
 	if o.dismiss {
-		if err := o.dismissLosses(ctx, c, w, subjects); err != nil {
+		if err := o.dismissProblems(ctx, f, c, w, subjects); err != nil {
 			return nil, err
 		}
 	}
@@ -155,16 +156,24 @@ func (o *statusOptions) selected(w *problem.Workspace, subjects []problem.Subjec
 	return problems
 }
 
-func (o *statusOptions) dismissLosses(ctx context.Context, c *client.Client, w *problem.Workspace, subjects []problem.Subject) error {
+func (o *statusOptions) dismissProblems(ctx context.Context, f *factory, c *client.Client, w *problem.Workspace, subjects []problem.Subject) error {
+	contracts, err := f.contracts(c)
+	if err != nil {
+		return err
+	}
 	losses := slices.DeleteFunc(o.selected(w, subjects), func(p problem.Problem) bool { return !p.Dismissible() })
 	if len(losses) == 0 {
 		fmt.Fprintln(o.Err, "There is no loss to dismiss. Other problems end when you remove their cause.")
 	}
 	for _, loss := range losses {
-		if err := diagnosis.Dismiss(ctx, c, w, &loss); err != nil {
+		if err := diagnosis.Dismiss(ctx, c, contracts, w, &loss); err != nil {
 			return err
 		}
-		fmt.Fprintf(o.Err, "Dismissed the loss of %s: %s\n", loss.Object, loss.Message)
+		what := "loss"
+		if !loss.IsLoss() {
+			what = "missing port"
+		}
+		fmt.Fprintf(o.Err, "Dismissed the %s of %s: %s\n", what, loss.Object, loss.Message)
 	}
 	return nil
 }

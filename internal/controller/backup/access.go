@@ -31,8 +31,7 @@ func (p *pass) locate(ctx context.Context) (access, error) {
 		return p.memory.lastAccess, nil
 	}
 	return access{}, problemf(v1alpha1.ReasonStorageUnavailable, "the final backup of %s cannot use %s; restore that Secret and "+
-		"the controller's permission to read it, or the guest ends without this backup after %.0f minutes: %v",
-		contractName(p.c), locationName(p.c), releaseTimeout.Minutes(), err)
+		"the controller's permission to read it: %v", contractName(p.c), locationName(p.c), err)
 }
 
 // cache returns nil if the task must verify what the storage contains now. That includes a release, after which no guest

@@ -50,7 +50,7 @@ func (p *pass) generation(ctx context.Context) (int64, error) {
 	switch {
 	case p.owns():
 		return highest, nil
-	case p.task == taskRequestedBackup && (claimToken(p.c) != "" || p.abortsMove()):
+	case p.task == taskRequestedBackup && claimToken(p.c) != "", (p.task == taskRequestedBackup || p.task == taskContinueStopped) && p.abortsMove():
 		return highest + 1, p.awaitReleases()
 	case len(p.snapshots) == 0:
 		return 1, p.checkEmpty(ctx)
@@ -72,7 +72,7 @@ func (p *pass) backUp(ctx context.Context) (err error) {
 	}
 	damaged := compute.Reason(p.c, v1alpha1.ConditionBackedUp) == v1alpha1.ReasonRepositoryDamaged
 	recheck := damaged || maintenanceOverdue(p.c, p.began)
-	if recheck && manualToken(p.c) != "" && !compute.MayBeFenced(p.c) {
+	if recheck && compute.PendingBackup(p.c) != "" && !compute.MayBeFenced(p.c) {
 		_ = p.maintain(ctx) // The user may have repaired the storage. The backup reports any remaining damage.
 	}
 	s, err := p.backUpAndContinue(ctx)
@@ -85,7 +85,10 @@ func (p *pass) backUp(ctx context.Context) (err error) {
 			}
 		}
 		p.answer(s.ID.String(), flaw)
-		p.memory.retryOwed = flaw != "" && p.task == taskScheduledBackup && !p.memory.retryOwed
+		repeats := flaw != "" && p.task == taskScheduledBackup || p.data().MountsUnknown && p.task == taskRequestedBackup
+		p.memory.retryOwed = repeats && !p.memory.retryOwed
+	case errors.Is(err, errProvenance):
+		p.answer(s.ID.String(), explain(p.c, err, v1alpha1.ReasonBackupFailed).message)
 	case isFailure(err) && ctx.Err() == nil:
 		p.memory.afterCheck = ""
 		p.answer("", explain(p.c, err, v1alpha1.ReasonBackupFailed).message)
@@ -104,20 +107,6 @@ func (p *pass) flaw(s repository.Snapshot) string {
 		return fmt.Sprintf("%s (backup %.8s was stored anyway)", reported.Message, s.ID.String())
 	}
 	return ""
-}
-
-// backUpBeforeStop ends the guest's programs and takes a backup. It sets no fence, because a fenced guest
-// cannot shut down cleanly. It has the time limits of a release.
-func (p *pass) backUpBeforeStop(ctx context.Context) error {
-	if p.memory.progressAt.IsZero() {
-		p.memory.progressAt = p.began
-	}
-	err := p.backUp(ctx)
-	failed := isFailure(err) && ctx.Err() == nil
-	if err == nil || failed && p.givesUp(err) {
-		p.data().StopGeneration = p.c.Generation
-	}
-	return err
 }
 
 // backUpAndContinue takes a backup, and lifts any fence unless another guest owns the repository. A
@@ -151,7 +140,7 @@ func (p *pass) backUpAndContinue(ctx context.Context) (s repository.Snapshot, er
 	var result transfer.BackupResult
 	if err == nil {
 		kind := repository.Scheduled
-		if manualToken(p.c) != "" || claimToken(p.c) != "" || p.task == taskBackupBeforeStop {
+		if compute.PendingBackup(p.c) != "" || claimToken(p.c) != "" || p.task == taskBackupBeforeStop {
 			kind = repository.Manual
 		}
 		p.memory.endedForStop = p.memory.endedForStop || stopping(p.c)
@@ -170,6 +159,7 @@ func (p *pass) backUpAndContinue(ctx context.Context) (s repository.Snapshot, er
 
 // transfer copies the guest's data and adds the snapshot. A backup of the kind Final fences the guest.
 func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation int64) (s repository.Snapshot, result transfer.BackupResult, err error) {
+	p.checkMounts(ctx)
 	guest, err := p.login(ctx)
 	if err != nil {
 		return s, result, err
@@ -187,7 +177,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	defer p.closeWriter(ctx, w)
 	options := transfer.BackupOptions{
 		Paths: spec.Paths, Exclude: spec.Exclude, MaxSize: spec.SizeLimit(), MaxPause: spec.MaxPause(), Fence: kind == repository.Final,
-		Shutdown: stopping(p.c), MaxSpool: p.spoolLimit(),
+		Shutdown: p.mayEndPrograms(ctx), MaxSpool: p.spoolLimit(),
 		Progress: p.progress(ctx, v1alpha1.OperationBackup),
 	}
 	var dropped []string
@@ -212,9 +202,12 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	}
 	if s.Inconsistent && kind == repository.Final {
 		s.Kind = repository.Scheduled
-		if p.task == taskFence && p.memory.failures > 0 && p.owns() && p.snapshots[0].Inconsistent {
-			return s, result, nil // A move retries without a limit, so it keeps only the first such backup.
+		if p.memory.failures > 0 && p.owns() && p.snapshots[0].Inconsistent {
+			return s, result, nil // A move or a release can retry without a limit, so it keeps only the first such backup.
 		}
+	}
+	if err := p.awaitProvenance(); err != nil && p.owns() && p.snapshots[0].Tree == s.Tree {
+		return p.snapshots[0], result, err // The data is stored.
 	}
 	if !p.owns() {
 		if s.Kind == repository.Scheduled {
@@ -233,6 +226,10 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	}
 	p.added(s)
 	p.data().MissingPaths, p.data().HasHook = result.Missing, result.HasHook
+	if err := p.awaitProvenance(); err != nil {
+		return s, result, err
+	}
+	p.recordStopBackup(s, options, result)
 	if request := p.c.Spec.Backup.Request; request != "" {
 		p.data().ObservedRequest = request
 	}
@@ -240,13 +237,18 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		p.checkFrom(ctx)
 	}
 	p.reportBackup(s, result)
-	p.reportOldAgent(ctx, options)
+	p.reportOldAgent(ctx)
 	return s, result, nil
 }
 
+// mayEndPrograms reports whether a backup precedes a stop, and the guest could continue safely if that stop is canceled.
+func (p *pass) mayEndPrograms(ctx context.Context) bool {
+	return stopping(p.c) && !errors.Is(p.guest.CheckRestart(ctx), client.ErrAgentTooOld)
+}
+
 // reportOldAgent reports that the agent has not ended the guest's programs before a good backup, because it is too old.
-func (p *pass) reportOldAgent(ctx context.Context, o transfer.BackupOptions) {
-	if !o.Shutdown || compute.Reason(p.c, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonBackedUp {
+func (p *pass) reportOldAgent(ctx context.Context) {
+	if !stopping(p.c) || compute.Reason(p.c, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonBackedUp {
 		return
 	}
 	if err := p.guest.CheckRestart(ctx); errors.Is(err, client.ErrAgentTooOld) {
@@ -300,6 +302,8 @@ func (p *pass) reportBackup(s repository.Snapshot, result transfer.BackupResult)
 	var reason, message string
 	status := metav1.ConditionFalse
 	switch {
+	case p.unread != nil:
+		reason, message = v1alpha1.ReasonBackupFailed, p.unread.Error()
 	case result.Inconsistent != "" && p.c.Spec.Data.MaxPause() > 0:
 		reason, message = v1alpha1.ReasonInconsistent, result.Inconsistent
 	case len(result.Missing) > 0:

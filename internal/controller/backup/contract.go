@@ -16,7 +16,7 @@ import (
 
 // stoppedByOwner reports whether the user or the guest itself has stopped the guest.
 func stoppedByOwner(c *v1alpha1.ComputeContract) bool {
-	return compute.Stopped(c) && compute.Reason(c, v1alpha1.ConditionGuestStopped) != v1alpha1.ReasonSuspended
+	return compute.Stopped(c) && !compute.Suspended(c)
 }
 
 // stopping reports whether the user has stopped the guest, and only a backup or its host delays that. Each backup
@@ -38,20 +38,12 @@ func offline(c *v1alpha1.ComputeContract) error {
 	return nil
 }
 
-// pendingToken returns the value of an annotation, or "" if the controller has handled that value.
-func pendingToken(c *v1alpha1.ComputeContract, annotation, observed string) string {
-	if token := printable.Prefix(c.Annotations[annotation], v1alpha1.MaxBackupTokenBytes); token != observed {
+// claimToken returns the value of AnnotationClaimBackups, or "" if the controller has handled that value.
+func claimToken(c *v1alpha1.ComputeContract) string {
+	if token := printable.Prefix(c.Annotations[v1alpha1.AnnotationClaimBackups], v1alpha1.MaxBackupTokenBytes); token != compute.Data(c).ObservedClaim {
 		return token
 	}
 	return ""
-}
-
-func manualToken(c *v1alpha1.ComputeContract) string {
-	return pendingToken(c, v1alpha1.AnnotationBackup, compute.Data(c).ObservedBackup)
-}
-
-func claimToken(c *v1alpha1.ComputeContract) string {
-	return pendingToken(c, v1alpha1.AnnotationClaimBackups, compute.Data(c).ObservedClaim)
 }
 
 // requested reports whether the deployment controller waits for a backup.
@@ -126,12 +118,14 @@ type inputs struct {
 	instruction
 	latest, request, manual, claim, abort    string
 	fromApplied, hasGuest, offline, stopping bool
+	required, starts                         bool
 }
 
 func inputsOf(c *v1alpha1.ComputeContract) inputs {
 	b := ptr.Deref(c.Spec.Backup, v1alpha1.BackupLocation{})
 	in := inputs{
 		instruction: instructionOf(c), request: b.Request, hasGuest: compute.HasGuest(c), offline: offline(c) != nil, stopping: stopping(c),
+		required: compute.RequiresFinalBackup(c), starts: compute.StartedForBackup(c),
 		manual: c.Annotations[v1alpha1.AnnotationBackup], claim: c.Annotations[v1alpha1.AnnotationClaimBackups], abort: c.Annotations[v1alpha1.AnnotationAbortMove],
 	}
 	if !compute.OwnsData(c) { // These fields follow the guest's own backups after its claim.

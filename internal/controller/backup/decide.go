@@ -43,6 +43,8 @@ const (
 	taskScheduledBackup
 	taskRequestedBackup
 	taskBackupBeforeStop
+	// taskContinueStopped ends the move of a guest that stays off.
+	taskContinueStopped
 	taskComparePorts
 	taskMaintain
 	taskFence
@@ -97,9 +99,8 @@ type memory struct {
 	// repairOwed is true from the discovery of damage until the next backup, which sends the lost data again.
 	repairOwed bool
 
-	// progressAt is when the final backup of a release began or last stored data. unreachableAt is when
-	// its logins began to fail.
-	progressAt, unreachableAt time.Time
+	// progressAt is when the backup of a release or a stop began or last stored data.
+	progressAt time.Time
 	// endedForStop is true from a backup that ends the programs for a stop until the guest has continued.
 	endedForStop bool
 	// restartedAt is when the guest announced a restart. It is zero once the guest has continued.
@@ -160,7 +161,7 @@ func nextTask(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time
 
 func taskOfFencedGuest(c *v1alpha1.ComputeContract, m *memory, now time.Time) (task, time.Duration) {
 	data := compute.Data(c)
-	switch givenUp := data.FinalBackupFailed && discarded(c); {
+	switch givenUp := data.FinalBackupFailed && compute.Discarded(c); {
 	case data.FinalBackup == "" && !givenUp:
 		return taskFence, 0
 	case c.Spec.Backup.Verify && !data.Verified:
@@ -188,9 +189,11 @@ func taskOfActiveGuest(c *v1alpha1.ComputeContract, m *memory, now time.Time) (t
 	stopWaits := compute.AwaitsStopBackup(c) && compute.Reason(c, v1alpha1.ConditionPowerApplied) == v1alpha1.ReasonBackingUp
 	wait := max(untilBackup(c, m, now), userDataWait(c, now))
 	switch {
+	case compute.Data(c).FenceID == compute.FenceOfStop:
+		return taskContinueStopped, 0
 	case stopWaits && !compute.MayBeFenced(c) && claimToken(c) == "":
 		return taskBackupBeforeStop, 0
-	case online && (manualToken(c) != "" || claimToken(c) != "" || requested(c) || compute.MayBeFenced(c)):
+	case online && (compute.PendingBackup(c) != "" || claimToken(c) != "" || requested(c) || compute.MayBeFenced(c)):
 		return taskRequestedBackup, 0
 	case m.maintenanceOwed && remaining(m.maintainedAt, minMaintenanceInterval, now) == 0:
 		return taskMaintain, 0
@@ -243,7 +246,7 @@ func userDataEndedSince(c *v1alpha1.ComputeContract, backup, now time.Time) bool
 // backoff returns the delay after a number of consecutive failures of a task.
 func backoff(t task, err error, failures int, every time.Duration) time.Duration {
 	limit := maxUrgentDelay
-	if t == taskScheduledBackup || t == taskInspect || errors.Is(err, errInconsistent) {
+	if t == taskScheduledBackup || t == taskInspect || errors.Is(err, errInconsistent) || errors.Is(err, errProvenance) {
 		limit = min(every, maxRoutineDelay)
 	}
 	if t == taskScheduledBackup && errors.Is(err, storage.ErrNoSpace) {

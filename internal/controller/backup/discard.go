@@ -7,24 +7,13 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // This file ends a guest whose data the next guest does not receive: the old guest of a rollback, or
 // the new guest of an aborted move. Such a guest may be broken, so every step has a time limit.
 
-const (
-	// fenceTimeout is how long such a guest has to stop its processes.
-	fenceTimeout = 30 * time.Second
-	// singleAttemptTimeout limits its only final backup.
-	singleAttemptTimeout = 10 * time.Minute
-)
-
-// discarded reports whether a move does not depend on the guest's final backup.
-func discarded(c *v1alpha1.ComputeContract) bool {
-	rollsBack := c.Spec.Data.From != "" && compute.Data(c).PendingFrom == c.Spec.Data.From
-	return c.Spec.DataRole == v1alpha1.DataFenced && (rollsBack || c.Spec.Backup.Aborted)
-}
+// fenceTimeout is how long such a guest has to stop its processes.
+const fenceTimeout = 30 * time.Second
 
 // fenceDiscarded tries the final backup once, and stops the guest's processes whatever the result.
 func (p *pass) fenceDiscarded(ctx context.Context) error {
@@ -48,12 +37,12 @@ func (p *pass) fenceDiscarded(ctx context.Context) error {
 
 // attemptFinalBackup is like ensureFinalBackup, with time limits.
 func (p *pass) attemptFinalBackup(ctx context.Context) error {
-	if p.c.Spec.Backup.Aborted && p.data().FinalBackup == "" {
+	if p.c.Spec.Backup.Aborted && compute.LastWriteOf(p.c) != compute.WriteBackedUp {
 		if err := p.stopProcesses(ctx); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, singleAttemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, compute.FinalBackupTimeout)
 	defer cancel()
 	defer p.logout() // The session ends with its context.
 	return p.ensureFinalBackup(ctx)

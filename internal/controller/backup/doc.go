@@ -7,7 +7,8 @@
 //
 //   - restore.go chooses the data for a new guest, restores it, and claims the repository.
 //   - backup.go takes scheduled and requested backups, and maintenance.go checks and prunes.
-//   - fence.go takes the final backup of a move or release, and discard.go that of a rollback or abort.
+//   - fence.go takes the final backup of a move, release.go that of a release, and discard.go that of a rollback or abort.
+//   - stop.go takes the backup before a stop.
 //
 // The repository is the authority. A guest owns the repository if the snapshot with the highest
 // generation has the guest's authorized key. Every task reads the snapshots first, so a crash between

@@ -27,6 +27,10 @@ var (
 
 	// errSkipped means that the user has released the guest without a final backup.
 	errSkipped = errors.New("the final backup was skipped")
+	// errUnused means that the guest has no data of its own, so its release needs no backup.
+	errUnused = errors.New("the guest has no data")
+	// errProvenance means that a backup has the data, but may lack the manifest or the Secret that belong to it.
+	errProvenance = errors.New("the backup may lack its manifest or its Secret")
 	// errGivenUp means that the only attempt of a final backup has failed earlier.
 	errGivenUp = errors.New("the final backup failed")
 	// errInconsistent means that files changed although the guest was fenced.

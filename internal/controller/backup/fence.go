@@ -13,33 +13,24 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
-	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-const (
-	// A release gives up its final backup after releaseTimeout without progress, or after loginTimeout
-	// without an answer from the guest.
-	releaseTimeout, loginTimeout = 10 * time.Minute, 30 * time.Second
-	// minProgress is how many bytes a failed attempt must store to count as progress.
-	minProgress = 1 << 20
-	// killTimeout limits the last call to a guest that is being released.
-	killTimeout = time.Minute
-)
+// minProgress is how many bytes a failed attempt must store to count as progress.
+const minProgress = 1 << 20
 
 // fence keeps a Fenced guest stopped, with a final backup of its state.
 func (p *pass) fence(ctx context.Context) error {
 	if !compute.MayBeFenced(p.c) && !p.c.Spec.Backup.Aborted {
-		ports, _ := p.ports(ctx)
-		p.data().ListeningPorts = ports.Own
+		p.recordPorts(ctx)
 	}
-	if discarded(p.c) {
+	if compute.Discarded(p.c) {
 		return p.fenceDiscarded(ctx)
 	}
 	p.data().FinalBackupFailed = false
 	isSuccessor := slices.ContainsFunc(p.others(), func(other *v1alpha1.ComputeContract) bool { return other.Name == p.c.Spec.Backup.Predecessor })
-	if !isSuccessor && !compute.MayBeFenced(p.c) {
+	if !isSuccessor && !compute.MayBeFenced(p.c) && !compute.Stopped(p.c) {
 		if err := p.requireRestart(ctx); err != nil {
 			return err
 		}
@@ -89,13 +80,18 @@ func (p *pass) announceFence(ctx context.Context) error {
 	return p.confirm(ctx)
 }
 
-// ensureFinalBackup returns nil if the guest is fenced and status.data.finalBackup has its state.
+// ensureFinalBackup returns nil if the guest is fenced or stopped, and status.data.finalBackup has its state.
 func (p *pass) ensureFinalBackup(ctx context.Context) error {
+	if compute.Stopped(p.c) && compute.StartsForBackup(p.c) && p.data().FinalBackup == "" {
+		return errWaiting
+	}
 	guest, err := p.login(ctx)
+	if err != nil && compute.StopBackup(p.c) != "" {
+		return p.useStopBackup(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	p.memory.unreachableAt = time.Time{}
 	if p.data().FinalBackup != "" {
 		fence, err := guest.FenceState(ctx)
 		if err != nil {
@@ -143,6 +139,9 @@ func (p *pass) takeFinalBackup(ctx context.Context) (err error) {
 		return fmt.Errorf("%w: %w", errInconsistent, &problem{v1alpha1.ReasonInconsistent, result.Inconsistent})
 	}
 	p.data().FinalBackup, p.data().FenceID, p.memory.fenceCheckedAt = s.ID.String(), result.FenceID, p.Clock.Now()
+	if p.unread != nil {
+		return nil // BackedUp says what the backup lacks.
+	}
 	message := fmt.Sprintf("the guest's processes are stopped, and backup %.8s has its last state; %s", s.ID.String(), result.Warning)
 	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonFenced, strings.TrimSuffix(message, "; "))
 	return nil
@@ -189,126 +188,12 @@ func (p *pass) unfence(ctx context.Context) error {
 	if err := guest.Unfence(ctx); err != nil {
 		return p.awaitRestart(err)
 	}
-	if err := p.compareUserData(ctx, guest); err != nil {
-		return p.awaitRestart(err)
+	if compute.MayBeFenced(p.c) || !p.memory.restartedAt.IsZero() {
+		p.noteResumed()
 	}
 	p.memory.restartedAt, p.memory.endedForStop = time.Time{}, false
 	if p.owns() || !p.abortsMove() {
 		p.data().FenceID = ""
 	}
 	return nil
-}
-
-// finish prepares the release of the guest, and sets status.data.finished when the release may proceed.
-func (p *pass) finish(ctx context.Context) error {
-	if !compute.OwnsData(p.c) && p.c.Spec.DataRole != v1alpha1.DataStandby && !skipsFinalBackup(p.c) {
-		// The repository shows a claim that a restored store lacks. An error must not delay the release,
-		// because a wrong storage is a usual reason to release a guest that has no data.
-		if err := p.open(ctx); err != nil && ctx.Err() != nil {
-			return err
-		}
-	}
-	if !compute.OwnsData(p.c) {
-		p.data().Finished = true
-		return nil
-	}
-	if p.memory.progressAt.IsZero() {
-		p.memory.progressAt = p.began
-	}
-	err := errSkipped
-	if !skipsFinalBackup(p.c) {
-		// The stored fenceID also shows the requester that the final backup has begun.
-		if err := p.announceFence(ctx); err != nil {
-			return err
-		}
-		err = p.backUpForRelease(ctx)
-	}
-	if err != nil && (!isFailure(err) || ctx.Err() != nil || !p.givesUp(err)) {
-		return err
-	}
-	if p.data().FinalBackup == "" {
-		p.reportLoss(err)
-	}
-	if err != nil {
-		p.logout()
-	}
-	// A final backup must be in the status before the kill, which ends the state that it describes.
-	if err := p.confirm(ctx); err != nil {
-		return err
-	}
-	if !isUnreachable(err) && p.data().FenceID != "" {
-		p.kill(ctx)
-	}
-	p.data().Finished = true
-	return nil
-}
-
-func (p *pass) backUpForRelease(ctx context.Context) error {
-	switch {
-	case !discarded(p.c):
-		return p.ensureFinalBackup(ctx)
-	case p.data().FinalBackupFailed:
-		return errGivenUp
-	}
-	return p.attemptFinalBackup(ctx)
-}
-
-// givesUp reports whether a release or a stop proceeds after its backup has failed. The durations use the
-// monotonic clock, so a sleep of the requester's machine does not count.
-func (p *pass) givesUp(err error) bool {
-	m, now := p.memory, p.Clock.Now()
-	for _, lasting := range []error{errSkipped, errInconsistent, repository.ErrSuperseded, transfer.ErrStalled} {
-		if errors.Is(err, lasting) {
-			return true
-		}
-	}
-	if isUnreachable(err) {
-		if m.unreachableAt.IsZero() {
-			m.unreachableAt = p.began
-		}
-		if p.data().FinalBackup != "" || offline(p.c) != nil || now.Sub(m.unreachableAt) >= loginTimeout {
-			return true
-		}
-	}
-	return discarded(p.c) || now.Sub(m.progressAt) >= releaseTimeout
-}
-
-// reportLoss reports a release without a final backup.
-func (p *pass) reportLoss(cause error) {
-	if !errors.Is(cause, errSkipped) && compute.Reason(p.stored, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonFinalBackupFailed {
-		abandoned.Inc()
-	}
-	remedy := "run kubectl infra undelete to see whether the host keeps the disk"
-	switch keep := p.c.Status.KeepSeconds; {
-	case keep == nil:
-	case *keep == 0:
-		remedy = "the host does not keep the disk"
-	default:
-		remedy = "run kubectl infra undelete before " + timeText(p.Clock.Now().Add(time.Duration(*keep)*time.Second)) + " to get the disk back"
-	}
-	if discarded(p.c) && !p.c.Spec.Backup.Aborted {
-		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed,
-			"the rollback has replaced the old guest without a final backup, which matters only if you need that guest's last changes; "+remedy)
-		return
-	}
-	if isUnreachable(cause) && compute.Stopped(p.c) {
-		cause = errStopped
-	}
-	// The remedy of the cause no longer applies, because the guest is about to end.
-	why, _, _ := strings.Cut(explain(p.c, cause, v1alpha1.ReasonBackupFailed).message, "; ")
-	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonFinalBackupFailed, p.notBackedUp()+"; "+remedy+" ("+why+")")
-}
-
-// kill kills the processes of a fenced guest, so that they cannot continue while the guest shuts down.
-// A failure does not delay the release. A guest without a fence refuses, and shuts down as usual.
-func (p *pass) kill(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, killTimeout)
-	defer cancel()
-	guest, err := p.login(ctx)
-	if err == nil {
-		err = guest.Kill(ctx)
-	}
-	if err != nil {
-		klog.FromContext(ctx).V(1).Info("The guest's processes were not killed", "err", err)
-	}
 }

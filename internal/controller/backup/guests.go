@@ -129,6 +129,13 @@ func (g *sshGuest) Ports(ctx context.Context) (guest.Ports, error) {
 	return g.conn.Ports(ctx)
 }
 
+// UnsavedMounts implements Guest.
+func (g *sshGuest) UnsavedMounts(ctx context.Context, paths []string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return g.conn.UnsavedMounts(ctx, paths)
+}
+
 // Architecture implements Guest.
 func (g *sshGuest) Architecture(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)

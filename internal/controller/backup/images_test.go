@@ -12,6 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/backup/backuptest"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -97,7 +98,7 @@ func TestUnreadableNewerBackupDoesNotPreventARestore(t *testing.T) {
 	for range 10 {
 		p.wait(10 * time.Second)
 	}
-	p.want("b", restored, v1alpha1.ReasonRestored)
-	require.Contains(t, meta.FindStatusCondition(p.get("b").Status.Conditions, restored).Message, "the project may run earlier images")
+	p.want("b", restored, fault.ReasonBackupUnreadable, "the project may run earlier images")
+	require.True(t, meta.IsStatusConditionTrue(p.get("b").Status.Conditions, restored))
 	require.Nil(t, g.Inherited)
 }

@@ -190,7 +190,7 @@ func (p *pass) policy() repository.Policy {
 // dropDamaged deletes the backups that lack data if the current request says so. It follows that request's backup, which
 // has repaired all that the guest can repair.
 func (p *pass) dropDamaged(ctx context.Context) error {
-	if token := manualToken(p.c); token == "" || token != p.c.Annotations[model.AnnotationDropDamagedBackups] {
+	if token := compute.PendingBackup(p.c); token == "" || token != p.c.Annotations[model.AnnotationDropDamagedBackups] {
 		return nil
 	}
 	if p.c.Spec.Backup.Paused || len(p.others()) > 0 {

@@ -10,7 +10,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/controller/backup/backuptest"
-	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testrestic"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -181,7 +180,7 @@ func TestMoveWaitsForAConsistentFinalBackup(t *testing.T) {
 
 func TestRollbackFencesAGuestThatHasLostItsPath(t *testing.T) {
 	w := newWorld(t)
-	old := w.serve("old", "rows")
+	old := w.serve("old", "rows", keepDisk)
 	delete(old.Files, dataPath)
 	w.change("old", from(w.data("old").Backups[0].ID))
 	w.wait(3 * time.Hour)
@@ -209,70 +208,6 @@ func TestMistypedPathSupersedesNoData(t *testing.T) {
 	w.wait(maxUrgentDelay)
 	w.want("old", backedUp, v1alpha1.ReasonFenced)
 	w.equal("the newest backup", w.newest(), "1:")
-}
-
-// A guest is released while another one is already waiting. The second guest must receive the first
-// guest's final backup.
-func TestReleaseSurvivesACrashAtEveryStep(t *testing.T) {
-	crashEverywhere(t, func(w *world) {
-		old := w.serve("old", "first")
-		old.Files[dataPath] = "last"
-		next := w.rent("new")
-		w.change("old", release)
-		w.equal("finished and killed", []bool{w.data("old").Finished, old.Killed}, []bool{true, true})
-		w.equal("the file", next.Files[dataPath], "last")
-	})
-}
-
-func TestReleaseGivesUp(t *testing.T) {
-	for name, c := range map[string]struct {
-		spoil func(*world)
-		after time.Duration
-	}{
-		"stopped":      {func(w *world) { w.edit("a", stop); delete(w.guests, "a") }, 0},
-		"unreachable":  {func(w *world) { w.edit("a", unreachable); delete(w.guests, "a") }, 0},
-		"skipped":      {func(w *world) { w.edit("a", annotate(v1alpha1.AnnotationSkipFinalBackup, "true")) }, 0},
-		"stalled":      {func(w *world) { w.fail("a", "Backup", transfer.ErrStalled) }, 0},
-		"failed login": {func(w *world) { delete(w.guests, "a") }, loginTimeout},
-		"failed hook":  {func(w *world) { w.fail("a", "Backup", transfer.ErrHookFailed) }, releaseTimeout},
-		"old agent":    {func(w *world) { w.fail("a", "Backup", client.ErrAgentTooOld) }, releaseTimeout},
-		"no storage":   {func(w *world) { w.useStorage(teststorage.NewMemory()) }, releaseTimeout},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.serve("a", "rows", func(c *v1alpha1.ComputeContract) { c.Status.KeepSeconds = new(int32(3600)) })
-			c.spoil(w)
-			w.change("a", release)
-			if c.after > 0 {
-				w.wait(c.after - time.Second)
-				w.equal("finished before the timeout", w.data("a").Finished, false)
-				w.wait(maxUrgentDelay)
-			}
-			w.equal("finished", w.data("a").Finished, true)
-			w.want("a", backedUp, v1alpha1.ReasonFinalBackupFailed,
-				"changes since "+timeText(start)+" are not backed up; run kubectl infra undelete before "+timeText(w.clock.Now().Add(time.Hour)))
-		})
-	}
-}
-
-// Each attempt of a final backup stores new data and then fails. The release must keep waiting.
-func TestReleaseWaitsWhileItsBackupMakesProgress(t *testing.T) {
-	w := newWorld(t)
-	a := w.serve("a", "rows")
-	w.files.SetFault(func(op teststorage.Op, name string) error {
-		if op == teststorage.OpSave && strings.Contains(name, "/snapshots/") {
-			return errCrashed
-		}
-		return nil
-	})
-	w.edit("a", release)
-	for i := range 3 {
-		a.Files[dataPath] = noise(byte(i), 2*minProgress)
-		w.wait(releaseTimeout)
-		w.equal("finished", w.data("a").Finished, false)
-	}
-	w.wait(releaseTimeout)
-	w.want("a", backedUp, v1alpha1.ReasonFinalBackupFailed)
 }
 
 func TestFullRepositoryDoesNotBlockAMove(t *testing.T) {
@@ -303,13 +238,4 @@ func TestUnknownFenceIsLiftedAlthoughBackupsFail(t *testing.T) {
 	w.restart()
 	w.wait(time.Hour)
 	w.equal("running", a.Running(), true)
-}
-
-// A guest has no claim, and its storage is unreachable. Its release must finish at once.
-func TestUnusedGuestIsReleasedWithoutStorage(t *testing.T) {
-	w := newWorld(t)
-	w.rent("a")
-	w.files.SetFault(func(teststorage.Op, string) error { return errCrashed })
-	w.change("a", release)
-	w.equal("finished and logins", []any{w.data("a").Finished, w.logins}, []any{true, 0})
 }

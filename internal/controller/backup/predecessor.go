@@ -57,9 +57,11 @@ func (p *pass) awaitTurn(ctx context.Context) (predecessor, error) {
 		return predecessor{contract: c, ended: true, finalBackup: data.FinalBackup}, nil
 	case !compute.OwnsData(c):
 		return predecessor{}, nil
-	case discarded(c) && data.FinalBackupFailed && p.newFrom() != "":
-		if !compute.Silent(c) && !compute.MoveForced(c, p.c.UID) {
-			return predecessor{}, p.waitForFinalBackup()
+	case compute.Discarded(c) && data.FinalBackupFailed && p.newFrom() != "":
+		if safe := compute.Silent(c) && compute.WritesKept(c); !safe && !compute.MoveForced(c, p.c.UID) {
+			p.set(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonStandby,
+				"the old guest has no final backup, and may still serve or lose its last changes; to continue anyway, run "+command(p.c, "move", "--force"))
+			return predecessor{}, errWaiting
 		}
 	case c.Spec.DataRole != v1alpha1.DataFenced || data.FinalBackup == "":
 		return predecessor{}, p.waitForFinalBackup()

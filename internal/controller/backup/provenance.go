@@ -3,18 +3,23 @@ package backup
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/guest/project"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
@@ -23,8 +28,8 @@ import (
 )
 
 const (
-	// manifestTimeout is short, because a fenced guest waits for its final backup.
-	manifestTimeout = 3 * time.Second
+	// provenanceTimeout is short, because the downtime of a move includes these reads.
+	provenanceTimeout = 5 * time.Second
 	// maxManifestBytes leaves room for the list of backups in the answer to a query.
 	maxManifestBytes = 768 << 10
 )
@@ -35,41 +40,77 @@ type SecretObjects interface {
 	SecretObject(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (*corev1.Secret, error)
 }
 
-// provenance is what a recovery requires in addition to a backup's files.
+// provenance is what a recovery requires in addition to a backup's files. A part that the controller cannot have, or has
+// failed to read, comes from the previous snapshot.
 type provenance struct {
 	// manifest is the JSON of the guest's Infra, or "".
 	manifest string
-	// secret is the guest's Secret. It is nil if the contract has none, or if keepsSecret is true.
-	secret *corev1.Secret
-	// keepsSecret means that the guest's Secret is unknown, so the snapshot names that of the previous one.
-	keepsSecret bool
+	// secret is the guest's Secret. If it is nil, noSecret tells a guest without a Secret from one whose Secret is unknown.
+	secret   *corev1.Secret
+	noSecret bool
 }
 
-// readProvenance has no error, because no backup fails for lack of a manifest or a Secret.
+// readProvenance returns no error, because a backup always stores the data. If another attempt may find more, it sets p.unread.
 func (p *pass) readProvenance(ctx context.Context) provenance {
-	found := provenance{keepsSecret: true}
-	if p.Infra == nil || v1alpha1.ControllerOf(p.c) == nil {
-		return found
-	}
-	limited, cancel := context.WithTimeout(ctx, manifestTimeout)
-	defer cancel()
-	infra, err := p.Infra(limited, p.c)
-	if err == nil {
-		found.manifest, err = manifestOf(infra, p.c)
-	}
+	found, err := twice(func() (provenance, error) { return p.currentProvenance(ctx) })
 	if found.manifest == "" {
-		klog.FromContext(ctx).Info("The backup gets no manifest", "err", err)
-		return found
+		var unread error
+		found.manifest, unread = p.repo.Manifest(ctx, p.snapshots)
+		if err == nil && !errors.Is(unread, repository.ErrDamaged) {
+			err = unread
+		}
 	}
-	ref := compute.SecretOf(&infra.Spec, path.Base(p.c.Spec.Backup.Repository))
-	if ref == nil || p.Secrets == nil {
-		return provenance{manifest: found.manifest}
-	}
-	secret, err := p.secretObject(limited, *ref)
-	if err == nil && p.guestHas(ctx, secret.Data) {
-		return provenance{manifest: found.manifest, secret: secret}
+	if p.unread = nil; err != nil {
+		p.unread = fmt.Errorf("%w, although it has the data: %w", errProvenance, err)
 	}
 	return found
+}
+
+// currentProvenance leaves out what is absent, forbidden, withheld or too large. It returns an error for any other failure.
+func (p *pass) currentProvenance(ctx context.Context) (found provenance, _ error) {
+	if p.Infra == nil || v1alpha1.ControllerOf(p.c) == nil {
+		return found, nil
+	}
+	limited, cancel := context.WithTimeout(ctx, provenanceTimeout)
+	defer cancel()
+	ref, contract := p.c.Spec.SecretsRef, path.Base(p.c.Spec.Backup.Repository)
+	switch infra, err := p.Infra(limited, p.c); {
+	case err != nil && !isLasting(err):
+		return found, fmt.Errorf("read the Infra: %w", err)
+	case err == nil && declares(infra, p.c):
+		ref = compute.SecretOf(&infra.Spec, contract)
+		found.manifest, found.noSecret = manifestOf(ctx, infra, contract), ref == nil
+	}
+	if ref == nil || p.Secrets == nil {
+		return found, nil
+	}
+	secret, err := p.secretObject(limited, *ref)
+	var has bool
+	if err == nil {
+		has, err = p.guestHas(ctx, secret.Data)
+	}
+	if has {
+		found.secret = secret
+	}
+	if err != nil && !isLasting(err) {
+		return found, fmt.Errorf("read the Secret %s: %w", ref.Name, err)
+	}
+	return found, nil
+}
+
+// isLasting reports whether a read has found that its object is absent or forbidden.
+func isLasting(err error) bool {
+	return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || errors.Is(err, requester.ErrNoSecret) || errors.Is(err, fs.ErrPermission)
+}
+
+// awaitProvenance returns p.unread if the backup must be repeated for it. An evacuation and an urgent release do not wait.
+func (p *pass) awaitProvenance() error {
+	switch {
+	case p.unread == nil || p.task == taskScheduledBackup:
+	case compute.Notice(p.c) != nil || compute.Discarded(p.c), p.task == taskFinish && (compute.ReleaseIsUrgent(p.c) || p.givesUp(p.unread)):
+		return nil
+	}
+	return p.unread
 }
 
 func (p *pass) secretObject(ctx context.Context, ref v1alpha1.SecretReference) (*corev1.Secret, error) {
@@ -82,19 +123,18 @@ func (p *pass) secretObject(ctx context.Context, ref v1alpha1.SecretReference) (
 
 // guestHas reports whether the guest has a Secret. A backup must contain no other one: the data may not work with it,
 // and whoever can change spec.backups could obtain a Secret that was withheld from the guest.
-func (p *pass) guestHas(ctx context.Context, data map[string][]byte) bool {
+func (p *pass) guestHas(ctx context.Context, data map[string][]byte) (bool, error) {
 	if len(p.snapshots) > 0 && p.snapshots[0].Secret == p.repo.SecretID(data) {
-		return true
+		return true, nil
 	}
 	if p.task == taskRestore {
-		return false // The guest receives its Secret after its claim.
+		return false, nil // The guest receives its Secret after its claim.
 	}
 	has, err := p.guest.HasSecret(ctx, data)
-	if err != nil {
-		// The error is not logged, because a guest's output can contain its Secret.
-		klog.FromContext(ctx).V(1).Info("The guest has not told which Secret it has")
+	if err != nil && !errors.Is(err, client.ErrAgentTooOld) {
+		return false, errors.New("the guest has not told which Secret it has") // The guest's output can contain its Secret.
 	}
-	return has
+	return has, nil
 }
 
 // commit adds a snapshot with the guest's architecture, award and provenance.
@@ -110,26 +150,32 @@ func (p *pass) commit(ctx context.Context, w *repository.Writer, s repository.Sn
 		if s.Secret, err = w.SaveSecret(ctx, from.secret.Data); err != nil {
 			return s, err
 		}
-	} else if from.keepsSecret && len(p.snapshots) > 0 {
+	} else if !from.noSecret && len(p.snapshots) > 0 {
 		last := &p.snapshots[0]
 		s.Secret, s.SecretType, s.SecretLabels = last.Secret, last.SecretType, last.SecretLabels
 	}
 	return w.Commit(ctx, s)
 }
 
-// manifestOf returns the JSON of an Infra, or "" if the Infra does not declare the guest.
-func manifestOf(infra *v1alpha1.Infra, c *v1alpha1.ComputeContract) (string, error) {
-	contract := path.Base(c.Spec.Backup.Repository)
-	i := slices.IndexFunc(infra.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.Name == contract })
-	if i < 0 || infra.UID != v1alpha1.ControllerOf(c).UID {
-		return "", nil
+// declares reports whether an Infra owns a guest, and still has its contract.
+func declares(infra *v1alpha1.Infra, c *v1alpha1.ComputeContract) bool {
+	named := func(declared v1alpha1.Contract) bool { return declared.Name == path.Base(c.Spec.Backup.Repository) }
+	return infra.UID == v1alpha1.ControllerOf(c).UID && slices.ContainsFunc(infra.Spec.Contracts, named)
+}
+
+// manifestOf returns the JSON of an Infra that declares a contract, or "" if it is too large.
+func manifestOf(ctx context.Context, infra *v1alpha1.Infra, contract string) string {
+	for i := range infra.Spec.Contracts {
+		if c := &infra.Spec.Contracts[i]; c.Name == contract {
+			c.State = v1alpha1.ContractRequested // A final backup follows the release.
+		}
 	}
-	infra.Spec.Contracts[i].State = v1alpha1.ContractRequested // A final backup follows the release.
 	text, err := json.Marshal(compute.Manifest(infra))
-	if len(text) > maxManifestBytes {
-		return "", fmt.Errorf("the manifest has more than %d bytes", maxManifestBytes)
+	if err != nil || len(text) > maxManifestBytes {
+		klog.FromContext(ctx).Info("The backup keeps the previous manifest", "bytes", len(text), "err", err)
+		return ""
 	}
-	return string(text), err
+	return string(text)
 }
 
 // checkOrphan keeps a deployment that was created again from renting a guest while the guest of the newest

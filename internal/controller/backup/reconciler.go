@@ -81,6 +81,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	defer p.logout()
 
 	p.refuseRequests()
+	if compute.FinalBackupOutdated(p.c) && !compute.Ended(p.c) {
+		p.withdrawFinalBackup()
+	}
 	p.reportFinding()
 	var wait time.Duration
 	if p.task, wait = decide(p.c, p.memory, r.Clock.Now()); p.task != taskNone && wait == 0 {
@@ -129,7 +132,7 @@ func (r *Reconciler) recall(k Key, c *v1alpha1.ComputeContract) *memory {
 		m.maintainedAt = time.Time{}
 	}
 	if in.stopping != m.inputs.stopping || in.releasing != m.inputs.releasing {
-		m.progressAt, m.unreachableAt = time.Time{}, time.Time{}
+		m.progressAt = time.Time{}
 	}
 	if in != m.inputs {
 		m.failures, m.failedAt = 0, time.Time{}
@@ -159,8 +162,8 @@ type pass struct {
 	snapshots repository.Snapshots
 	// preload waits for the reads that run during the login of a backup.
 	preload sync.WaitGroup
-	// userDataRepeats is true until the status shows that the guest runs its user data again.
-	userDataRepeats bool
+	// unread is set if the last snapshot of the pass may lack the manifest or the Secret that belong to its data.
+	unread error
 }
 
 // data returns the status.data that the pass wants to store.
@@ -191,6 +194,8 @@ func (p *pass) run(ctx context.Context) error {
 		return p.backUp(ctx)
 	case taskBackupBeforeStop:
 		return p.backUpBeforeStop(ctx)
+	case taskContinueStopped:
+		return p.continueStopped(ctx)
 	case taskComparePorts:
 		p.comparePorts(ctx)
 	case taskReadBack:

@@ -37,7 +37,7 @@ func TestProgramsStayEndedUntilTheStopIsCanceled(t *testing.T) {
 	w.change("a", power(v1alpha1.PowerRunning))
 	w.wait(restartInterval)
 	w.equal("runs, restarts", []any{a.Running(), a.Restarts}, []any{true, 1})
-	w.want("a", v1alpha1.ConditionConfigured, v1alpha1.ReasonUserDataRuns)
+	w.want("a", v1alpha1.ConditionConfigured, v1alpha1.ReasonConfigured)
 }
 
 func TestRestartAfterAnAbortIsAFailureOnlyIfItLasts(t *testing.T) {
@@ -58,8 +58,30 @@ func TestRestartAfterAnAbortIsAFailureOnlyIfItLasts(t *testing.T) {
 	w.guests["a"] = a
 	w.wait(time.Minute)
 	w.want("a", backedUp, v1alpha1.ReasonBackedUp)
-	w.want("a", v1alpha1.ConditionConfigured, v1alpha1.ReasonUserDataRuns)
 	w.equal("runs, restarts, counts as fenced", []any{a.Running(), a.Restarts, compute.MayBeFenced(w.get("a"))}, []any{true, 1, false})
+}
+
+func TestPortThatStaysClosedAfterAnAbortIsReported(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "rows")
+	a.Unmanaged, a.Listening.Own = true, []int32{80, 8080}
+	abort := func() {
+		w.change("a", role(v1alpha1.DataFenced))
+		a.Listening.Own = []int32{80}
+		w.change("a", role(v1alpha1.DataActive))
+		w.wait(restartInterval)
+		w.want("a", v1alpha1.ConditionPortsReturned, v1alpha1.ReasonPortsMissing, "port 8080;", "does not run again")
+	}
+	abort()
+	abort() // The port was closed before the second move, and is still expected.
+	a.Listening.Own = []int32{80, 8080}
+	w.wait(portsInterval)
+	w.want("a", v1alpha1.ConditionPortsReturned, v1alpha1.ConditionPortsReturned)
+
+	abort()
+	w.change("a", annotate(v1alpha1.AnnotationDismissedLosses, compute.PortsDismissal(w.get("a"))))
+	w.wait(portsInterval)
+	w.want("a", v1alpha1.ConditionPortsReturned, v1alpha1.ConditionPortsReturned)
 }
 
 func TestStartCancelsAStopWhileTheStorageIsDown(t *testing.T) {

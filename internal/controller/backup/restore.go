@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -114,6 +115,9 @@ func (p *pass) restore(ctx context.Context) error {
 	p.data().TakenPorts = nil
 	p.reportGap(chosen, before)
 	p.reportClaim(warning, imageWarning)
+	if c := meta.FindStatusCondition(p.c.Status.Conditions, v1alpha1.ConditionRestored); imageWarning != "" && slices.Contains(normalReasons, c.Reason) {
+		p.set(c.Type, c.Status, fault.ReasonBackupUnreadable, c.Message)
+	}
 	return nil
 }
 

@@ -109,7 +109,7 @@ func TestStopGivesUpItsBackupLikeARelease(t *testing.T) {
 	w.change("a", condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonBackingUp),
 		func(c *v1alpha1.ComputeContract) { c.Spec.PowerState, c.Generation = v1alpha1.PowerStopped, 2 })
 	w.equal("waits at first", compute.AwaitsStopBackup(w.get("a")), true)
-	w.wait(releaseTimeout)
+	w.wait(compute.FinalBackupTimeout)
 	w.equal("waits and runs", []bool{compute.AwaitsStopBackup(w.get("a")), a.Running()}, []bool{false, true})
 }
 

@@ -71,16 +71,13 @@ func withStatus(c, source *v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
 func (p *pass) save(ctx context.Context) error {
 	for attempt := 1; ; attempt++ {
 		next := withStatus(p.stored, p.c)
-		if p.userDataRepeats {
-			withdrawUserDataResult(next, p.Clock.Now())
-		}
 		if equality.Semantic.DeepEqual(next.Status, p.stored.Status) {
 			return nil
 		}
 		written, err := p.API.UpdateStatus(ctx, next)
 		if err == nil {
 			p.recordEvents(ctx, written)
-			p.stored, p.userDataRepeats = written, false
+			p.stored = written
 			return nil
 		}
 		if !apierrors.IsConflict(err) || attempt == maxConflicts {
@@ -157,12 +154,22 @@ func (p *pass) reportFailure(err error) {
 	switch {
 	case isUnreachable(err) && (p.task == taskInspect || p.data().FinalBackup != ""):
 		return // No backup is due, and the requester reports the guest's health.
+	case isOff(p.c, err) && compute.DataFailure(p.c.Status.Conditions, v1alpha1.ConditionBackedUp) != nil && p.c.Status.Attempt.BackupStart != nil:
+		return // The condition says why the backup has failed while the guest ran for it.
+	case isOff(p.c, err) && p.task == taskFinish:
+		reason, message = v1alpha1.ReasonStopped, "the guest is off, and "+p.notBackedUp()
 	case errors.Is(err, errStopped) && p.task == taskFence:
 		message = "the move waits for a final backup, but " + message
 	case overdue(p.c, p.Clock.Now()) && !slices.Contains(lastingReasons, reason):
 		reason, message = v1alpha1.ReasonOverdue, p.notBackedUp()+": "+message
 	}
 	p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, reason, message)
+}
+
+// isOff reports whether a task has failed because the guest is off, or because its time for a last backup is over.
+func isOff(c *v1alpha1.ComputeContract, err error) bool {
+	shutsDown := c.Status.Attempt.BackupStart != nil && !compute.StartedForBackup(c)
+	return errors.Is(err, errStopped) || isUnreachable(err) && (compute.Stopped(c) || shutsDown)
 }
 
 // reportAge updates BackedUp for a guest whose backup is due but has not been taken.
@@ -172,6 +179,7 @@ func (p *pass) reportAge() {
 		return
 	}
 	switch reason := compute.Reason(p.c, v1alpha1.ConditionBackedUp); {
+	case compute.StopBackup(p.c) != "":
 	case stoppedByOwner(p.c):
 		if p.c.Spec.DataRole == v1alpha1.DataActive && compute.OwnsData(p.c) && untilBackup(p.c, p.memory, now) == 0 {
 			p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonStopped, p.notBackedUp()+" until the guest starts")
@@ -204,6 +212,7 @@ func (p *pass) refuseRequests() {
 		return
 	}
 	switch {
+	case compute.AwaitsFinalBackup(p.c): // The request lets the requester start a guest that is off.
 	case compute.Ended(p.c) || compute.ReleaseRequested(p.c):
 		p.answer("", "the guest is being released, or has ended")
 	case p.c.Spec.DataRole != v1alpha1.DataActive:
@@ -220,7 +229,7 @@ func (p *pass) answer(id, failure string) {
 	token := claimToken(p.c)
 	if token != "" {
 		p.data().ObservedClaim = token
-	} else if token = manualToken(p.c); token != "" {
+	} else if token = compute.PendingBackup(p.c); token != "" {
 		p.data().ObservedBackup = token
 	} else {
 		return

@@ -52,7 +52,7 @@ func (r *Reconciler) tableFor(c *v1alpha1.ComputeContract, d *lifecycle.Deployme
 	guests := r.Guests(d)
 	for _, connection := range d.Spec.Connections {
 		switch {
-		case !t.approved:
+		case !t.approved || compute.StartedForBackup(c):
 		case connection.From == name:
 			t.addTarget(connection, d.Serving(connection.To, func(string) []*v1alpha1.ComputeContract { return guests }))
 		case connection.To == name:
@@ -81,7 +81,7 @@ func (t *table) addTarget(c v1alpha1.Connection, to *v1alpha1.ComputeContract) {
 // addGrants admits all approved guests of the calling contract, so both guests of a replacement can connect.
 func (t *table) addGrants(c v1alpha1.Connection, guests []*v1alpha1.ComputeContract) {
 	for _, from := range guests {
-		if from.Labels[v1alpha1.LabelContract] == c.From && compute.HasGuest(from) && approved(from) {
+		if from.Labels[v1alpha1.LabelContract] == c.From && compute.HasGuest(from) && approved(from) && !compute.StartedForBackup(from) {
 			for _, key := range from.Status.SSHHostKeys {
 				t.Grants = append(t.Grants, guest.Grant{HostKey: key, Port: c.Port})
 			}

@@ -10,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -67,12 +68,17 @@ func TestReleaseWaitsForTheFinalBackup(t *testing.T) {
 		}, true},
 		"the guest ends":              {func(s *scenario) { s.receipt(market.ReceiptFailed) }, true},
 		"the contract loses its data": {func(s *scenario) { s.Contract.Spec.Data = nil }, true},
-		"no backup begins":            {func(s *scenario) { s.Now = s.Now.Add(finalBackupWait) }, true},
-		"the requester sleeps":        {func(s *scenario) { s.Now = s.Now.Add(time.Hour); s.AwakeSince = s.Now }, false},
-		"the backup takes long":       {func(s *scenario) { s.Now, s.Contract.Status.Data.FenceID = s.Now.Add(time.Hour), "fence" }, false},
+		"no backup begins":            {func(s *scenario) { s.Now = s.Now.Add(compute.FinalBackupTimeout) }, true},
+		"no backup begins, and the host keeps no disk": {func(s *scenario) {
+			s.Now, s.Receipt.Value.KeepSeconds, s.Contract.Status.KeepSeconds = s.Now.Add(time.Hour), nil, nil
+		}, false},
+		"the requester sleeps":  {func(s *scenario) { s.Now = s.Now.Add(time.Hour); s.AwakeSince = s.Now }, false},
+		"the backup takes long": {func(s *scenario) { s.Now, s.Contract.Status.Data.FenceID = s.Now.Add(time.Hour), "fence" }, false},
 	} {
 		s := held(t)
 		s.addData(v1alpha1.DataActive, 1)
+		s.Receipt.Value.KeepSeconds = new(int64(3600))
+		s.decide()
 		s.Contract.Spec.Release = true
 		if next := s.decide(); s.Contract.Status.Attempt.ClosedAt != nil || next.RequeueAt.IsZero() {
 			t.Fatalf("decision = %+v, want an open attempt and a requeue", next)

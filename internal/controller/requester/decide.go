@@ -251,9 +251,6 @@ func (d *decider) recordGuestStatus() {
 		return
 	}
 	began := d.status.HeldAt
-	if c := condition(d.status.Conditions, v1alpha1.ConditionConfigured); c != nil && began.Before(&c.LastTransitionTime) {
-		began = new(c.LastTransitionTime) // The guest runs its user data again, as after an aborted move.
-	}
 	if d.Guest == nil && guestStopped(d.status) {
 		return // polling resumes when the receipt changes
 	}

@@ -84,7 +84,7 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 // open, and no final backup is pending. The next decision will then close the attempt, regardless of
 // the receipt's content.
 func startsRelease(c *v1alpha1.ComputeContract) bool {
-	return compute.ReleaseRequested(c) && c.Status.Receipt != nil && c.Status.Attempt != nil && c.Status.Attempt.ClosedAt == nil && !awaitsFinalBackup(c)
+	return compute.ReleaseRequested(c) && c.Status.Receipt != nil && c.Status.Attempt != nil && c.Status.Attempt.ClosedAt == nil && !compute.AwaitsFinalBackup(c)
 }
 
 // observeVouches fills in s.Vouched with the bidders that the contract's account has vouched for.

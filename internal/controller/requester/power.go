@@ -54,9 +54,14 @@ func (d *decider) requestPower() {
 	configuring := d.status.Phase == v1alpha1.ComputeRequesting || d.a.StopDeferred && !userDataFinished(d.status)
 	d.a.StopDeferred = want.PowerState == v1alpha1.PowerStopped && powerOf(d.a).PowerState == "" &&
 		configuring && !compute.Adopted(d.Contract) && !d.guestUnreachable() && !guestStopped(d.status)
-	if d.a.StopDeferred || d.stopAwaitsBackup() {
+	switch {
+	case d.a.StopDeferred:
 		want.PowerState = ""
+	case d.stopAwaitsBackup(): // A restart would start the programs that the backup ends.
+		want.PowerState, want.RestartToken = "", powerOf(d.a).RestartToken
 	}
+	want = d.withBackupStart(want)
+	d.recordStopOutcome(want)
 	if d.a.Power = nil; want != (v1alpha1.AwardPower{}) {
 		d.a.Power = &want
 	}
@@ -74,14 +79,18 @@ func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
 		if wasStopped && d.status.Phase == v1alpha1.ComputeHeld {
 			d.status.Message = ""
 		}
+		if wasStopped && d.a.StopOutcome == v1alpha1.StopBackedUp { // A restored store can have missed a start.
+			d.a.StopOutcome = v1alpha1.StopNotBackedUp
+		}
 		return
 	}
 	reason, message := v1alpha1.ReasonSuspended, "the host has suspended the guest"+reasonOf(receipt.Stop.Reason)+"; ask the host to resume it"
-	switch receipt.Stop.Cause {
-	case market.StoppedByRequester:
-		reason, message = v1alpha1.ReasonStopped, "the guest is stopped; the command `kubectl infra start` starts it"
-	case market.StoppedByGuest:
+	ranForBackup := d.a.BackupStart != nil && d.Contract.Spec.PowerState != v1alpha1.PowerStopped
+	switch cause := receipt.Stop.Cause; {
+	case cause == market.StoppedByGuest, cause == market.StoppedByRequester && ranForBackup:
 		reason, message = v1alpha1.ReasonPoweredOff, "the guest has powered itself off; the command `kubectl infra start` starts it"
+	case cause == market.StoppedByRequester:
+		reason, message = v1alpha1.ReasonStopped, "the guest is stopped; the command `kubectl infra start` starts it"
 	}
 	d.setCondition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, reason, message)
 	if d.status.Phase == v1alpha1.ComputeHeld {
@@ -93,6 +102,9 @@ func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
 // the state "held".
 func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 	want, last := d.Contract.Spec.Power(), condition(d.status.Conditions, v1alpha1.ConditionPowerApplied)
+	if d.a.BackupStart != nil {
+		want = powerOf(d.a)
+	}
 	required := compute.RequiredPower(d.Contract) != (v1alpha1.AwardPower{})
 	if last == nil && !required && !showsOtherPower(receipt, want) {
 		return
@@ -103,6 +115,8 @@ func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 	}
 	applied := receipt != nil && market.ReadPower(receipt.Power) == want
 	switch stop := condition(d.status.Conditions, v1alpha1.ConditionGuestStopped); {
+	case d.a.BackupStart != nil && want.PowerState == "":
+		set(metav1.ConditionFalse, v1alpha1.ReasonBackingUp, compute.MessageBackupStart)
 	case want.PowerState != powerOf(d.a).PowerState && !d.a.StopDeferred:
 		set(metav1.ConditionFalse, v1alpha1.ReasonBackingUp, "the guest is stopped after its backup (`--skip-backup` gives it up)")
 	case receipt == nil && unchanged && d.status.Receipt != nil: // Keep the condition during an outage of the bidder's PDS.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,8 +64,8 @@ func (c *Client) InheritImages(ctx context.Context, record project.ImageRecord) 
 	return c.call(ctx, project.Runner+" compose inherit", input, io.Discard)
 }
 
-// UnsavedMounts returns the paths that the guest's Compose project mounts, and that have files outside dataPaths. The result
-// is untrusted.
+// UnsavedMounts returns the paths that the guest's Compose project mounts, and that have files outside dataPaths. It omits
+// those of the guest's system. The result is untrusted.
 func (c *Client) UnsavedMounts(ctx context.Context, dataPaths []string) (paths []string, _ error) {
 	words := []string{project.Runner, "compose", "unsaved"}
 	for _, dir := range dataPaths {
@@ -76,7 +77,7 @@ func (c *Client) UnsavedMounts(ctx context.Context, dataPaths []string) (paths [
 	}
 	text := bytes.TrimSpace(output.Bytes())
 	err := json.Unmarshal(text[bytes.LastIndexByte(text, '\n')+1:], &paths)
-	return paths, err
+	return slices.DeleteFunc(paths, project.IsSystemMount), err
 }
 
 // exitCode can still write to output after it has returned an error.

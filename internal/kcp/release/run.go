@@ -130,6 +130,7 @@ func (r *run) step(ctx context.Context, has objects) error {
 		managed[resource] = slices.DeleteFunc(slices.Clone(has[resource]), func(o item) bool { return showsUnmanagedGuest(&o) })
 	}
 	do(r.markReleasing, repos)
+	do(r.limitFinalBackup, contracts)
 	r.leavesGuests = r.leavesGuests || slices.ContainsFunc(has[repos], func(repo item) bool { return leavesOrphans(&repo) })
 	switch {
 	case len(errs) > 0:
@@ -189,6 +190,16 @@ func (r *run) markReleasing(ctx context.Context, resource string, o *item) error
 	}
 	r.printOnce(title(resource, o), "no longer imports records automatically, and allows stale reads")
 	return nil
+}
+
+// limitFinalBackup marks a ComputeContract with data, so that its release does not wait for a user. Nobody can skip a
+// backup in a workspace that is gone.
+func (r *run) limitFinalBackup(ctx context.Context, resource string, o *item) error {
+	if o.Spec.DataRole == "" || model.Enabled(o.Annotations[v1alpha1.AnnotationReleasing]) {
+		return nil
+	}
+	change := map[string]any{"metadata": map[string]any{"annotations": map[string]any{v1alpha1.AnnotationReleasing: "true"}}}
+	return ignoreStale(r.Server.patch(ctx, r.Workspace, resource, o, change))
 }
 
 // deleteCollection deletes a collection with the Orphan propagation policy, which keeps the

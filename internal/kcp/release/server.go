@@ -36,8 +36,9 @@ type item struct {
 		StaleReads     v1alpha1.StaleReadsPolicy      `json:"staleReads"`
 		Access         v1alpha1.RepoAccess            `json:"access"`
 		CredentialsRef *v1alpha1.CredentialsReference `json:"credentialsRef"`
-		// Release is set only on a ComputeContract.
-		Release bool `json:"release"`
+		// Release and DataRole are set only on a ComputeContract.
+		Release  bool              `json:"release"`
+		DataRole v1alpha1.DataRole `json:"dataRole"`
 	} `json:"spec"`
 	Status struct {
 		Record     *v1alpha1.RecordStatus     `json:"record"`

@@ -1,12 +1,9 @@
 package compute
 
 import (
-	"strconv"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -60,19 +57,12 @@ func MayReceiveUserData(c *v1alpha1.ComputeContract) bool {
 // only requests that. This predicate is true from just before the fence until the guest has lifted it.
 func MayBeFenced(c *v1alpha1.ComputeContract) bool { return Data(c).FenceID != "" }
 
-// RepeatsUserData reports whether a guest whose programs were ended is running its user data again. It stops
-// being true when that user data counts as one that keeps running.
-func RepeatsUserData(c *v1alpha1.ComputeContract) bool {
-	running := Condition(c, v1alpha1.ConditionConfigured, metav1.ConditionUnknown)
-	if running == nil || c.Status.UserDataKeepsRunning || StoppedOrStopping(c) || Unreachable(c) {
-		return false
-	}
-	return c.Status.HeldAt.Before(&running.LastTransitionTime)
-}
-
 // FenceRequested is the value of status.data.fenceID until the guest has confirmed a fence. It is stored
 // before any process stops, so that a crash cannot hide a fence.
 const FenceRequested = "requested"
+
+// FenceOfStop is the value of status.data.fenceID for a guest that needs no fence, because it was stopped after a backup.
+const FenceOfStop = "stopped"
 
 // FenceConfirmed reports whether the guest has confirmed that its processes are stopped.
 func FenceConfirmed(c *v1alpha1.ComputeContract) bool {
@@ -90,7 +80,7 @@ func Silent(c *v1alpha1.ComputeContract) bool {
 
 // WritesKept reports whether a backup or a kept disk has the guest's writes after its end.
 func WritesKept(c *v1alpha1.ComputeContract) bool {
-	return !OwnsData(c) || Data(c).FinalBackup != "" || ptr.Deref(c.Status.KeepSeconds, 0) > 0
+	return !OwnsData(c) || LastWriteOf(c) == WriteBackedUp || KeepsDisk(c)
 }
 
 // MoveForced reports whether a user has forced the rollback or abort between a guest and its replacement.
@@ -114,20 +104,9 @@ func MayFreeSlot(old, replacement *v1alpha1.ComputeContract) bool {
 	return Notice(old) == nil && Permits(&replacement.Spec, old.Status.Winner)
 }
 
-// AwaitsStopBackup reports whether a request to stop the guest waits for a backup.
-func AwaitsStopBackup(c *v1alpha1.ComputeContract) bool {
-	switch {
-	case c.Spec.PowerState != v1alpha1.PowerStopped || Role(c) != v1alpha1.DataActive:
-		return false
-	case !Held(c) || !HasGuest(c):
-		return false
-	case Stopped(c) || Unreachable(c):
-		return false
-	case ptr.Deref(c.Status.Attempt.Power, v1alpha1.AwardPower{}).PowerState == v1alpha1.PowerStopped:
-		return false // The host has the request.
-	}
-	skipped := c.Annotations[v1alpha1.AnnotationSkipStopBackup] == strconv.FormatInt(c.Generation, 10)
-	return !skipped && Data(c).StopGeneration != c.Generation
+// OmitsMounts reports whether a Compose project may mount files that no backup contains.
+func OmitsMounts(c *v1alpha1.ComputeContract) bool {
+	return len(Data(c).UnsavedMounts) > 0 || Data(c).MountsUnknown
 }
 
 // MayBackUp reports whether the guest can still add backups. Until it cannot, no other guest becomes Active.
@@ -173,7 +152,7 @@ func AsPrevious(c *v1alpha1.ComputeContract, contract *v1alpha1.Contract) *v1alp
 	}
 	previous := &v1alpha1.PreviousGuest{
 		Backup: Data(c).FinalBackup, Host: c.Status.Winner, VMName: s.VMName, BidderDIDs: s.BidderDIDs, SSHAuthorizedKeys: s.SSHAuthorizedKeys,
-		UserData: s.UserData, Prepare: s.Prepare, Resources: s.Resources, Image: s.Image, Ports: s.Ports,
+		UserData: s.UserData, Prepare: s.Prepare, Resources: s.Resources, Image: s.Image, Ports: s.Ports, Stopped: StopBackup(c) != "",
 	}
 	if backups := Data(c).Backups; previous.Backup == "" && len(backups) > 0 {
 		previous.Backup = backups[0].ID

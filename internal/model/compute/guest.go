@@ -97,6 +97,16 @@ func Stopped(c *v1alpha1.ComputeContract) bool {
 	return Condition(c, v1alpha1.ConditionGuestStopped, metav1.ConditionTrue) != nil
 }
 
+// PoweredOff reports whether the guest is Stopped because it has powered itself off.
+func PoweredOff(c *v1alpha1.ComputeContract) bool {
+	return Stopped(c) && Reason(c, v1alpha1.ConditionGuestStopped) == v1alpha1.ReasonPoweredOff
+}
+
+// Suspended reports whether the guest is Stopped by its host's decision.
+func Suspended(c *v1alpha1.ComputeContract) bool {
+	return Stopped(c) && Reason(c, v1alpha1.ConditionGuestStopped) == v1alpha1.ReasonSuspended
+}
+
 // StoppedOrStopping reports whether the guest is Stopped or has been asked to stop.
 func StoppedOrStopping(c *v1alpha1.ComputeContract) bool {
 	return Stopped(c) || c.Spec.PowerState == v1alpha1.PowerStopped

@@ -1,9 +1,6 @@
 package compute
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -17,9 +14,7 @@ import (
 // restart changes the digest, so the guest must pass its checks again.
 func ChecksDigest(spec *v1alpha1.ComputeContractSpec) string {
 	power := spec.Power()
-	text, _ := json.Marshal([]any{spec.Checks, power.PowerState, power.RestartToken}) //nolint:errchkjson // API types can be encoded
-	sum := sha256.Sum256(text)
-	return hex.EncodeToString(sum[:16])
+	return digest(spec.Checks, power.PowerState, power.RestartToken)
 }
 
 // Health returns the result of the contract's current checks, or nil if it has none. If no result has

@@ -33,6 +33,9 @@ const ReasonPortSpeaksTLS = "PortSpeaksTLS"
 // Patience is how long a step that normally takes seconds may last.
 const Patience = 5 * time.Minute
 
+// PortsPatience is how long a port may stay closed after a move or an abort.
+const PortsPatience = time.Minute
+
 // EventDuration is how long a kill for lack of memory or a crash remains a problem.
 const EventDuration = 24 * time.Hour
 
@@ -180,7 +183,7 @@ var otherRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionEnding, Status: isTrue}, Owner: requester, Copied: []string{v1alpha1.ReasonNotice},
 }, {
 	When: When{Condition: v1alpha1.ConditionPortsReturned, Status: isFalse, Reason: v1alpha1.ReasonPortsMissing}, Owner: backup,
-	Group: Service, Problem: Problem{After: time.Minute, Severity: Critical, Remedy: "Log in and start the service, and make the user data start it too", Command: "ssh NAME"},
+	Group: Service, Problem: Problem{After: PortsPatience, Severity: Critical, Remedy: "Otherwise, log in and start the service, and make it start at each boot", Command: "ssh NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionRestored, Status: isFalse, Reason: v1alpha1.ReasonPrepareFailed}, Owner: backup,
 	Group: Data, Problem: Problem{Severity: Critical, Remedy: "Read the log, and correct data.prepare with `kubectl edit`", Command: "logs NAME", Replaces: true},

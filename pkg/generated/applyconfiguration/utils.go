@@ -34,6 +34,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.BackupLocationApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("BackupRequestResult"):
 		return &socialwebv1alpha1.BackupRequestResultApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("BackupStart"):
+		return &socialwebv1alpha1.BackupStartApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("CertificateFailure"):
 		return &socialwebv1alpha1.CertificateFailureApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("Check"):
@@ -144,6 +146,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.RouteLinkApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("SecretReference"):
 		return &socialwebv1alpha1.SecretReferenceApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("StopBackup"):
+		return &socialwebv1alpha1.StopBackupApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("TCPRoute"):
 		return &socialwebv1alpha1.TCPRouteApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("TCPRouteStatus"):

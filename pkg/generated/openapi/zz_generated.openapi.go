@@ -119,6 +119,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.Backup{}.OpenAPIModelName():                       schema_pkg_apis_socialweb_v1alpha1_Backup(ref),
 		socialwebv1alpha1.BackupLocation{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_BackupLocation(ref),
 		socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref),
+		socialwebv1alpha1.BackupStart{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_BackupStart(ref),
 		socialwebv1alpha1.CertificateFailure{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_CertificateFailure(ref),
 		socialwebv1alpha1.Check{}.OpenAPIModelName():                        schema_pkg_apis_socialweb_v1alpha1_Check(ref),
 		socialwebv1alpha1.CollectionChild{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref),
@@ -182,6 +183,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.SSHCertificateRequestSpec{}.OpenAPIModelName():    schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestSpec(ref),
 		socialwebv1alpha1.SSHCertificateRequestStatus{}.OpenAPIModelName():  schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestStatus(ref),
 		socialwebv1alpha1.SecretReference{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_SecretReference(ref),
+		socialwebv1alpha1.StopBackup{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_StopBackup(ref),
 		socialwebv1alpha1.TCPRoute{}.OpenAPIModelName():                     schema_pkg_apis_socialweb_v1alpha1_TCPRoute(ref),
 		socialwebv1alpha1.TCPRouteStatus{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_TCPRouteStatus(ref),
 		socialwebv1alpha1.TCPSocketCheck{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_TCPSocketCheck(ref),
@@ -5407,6 +5409,36 @@ func schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref common.Reference
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_BackupStart(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "BackupStart describes the start of a guest for its last backup. The guest runs for at most ten minutes.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"at": {
+						SchemaProps: spec.SchemaProps{
+							Description: "at is when the start was requested.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"request": {
+						SchemaProps: spec.SchemaProps{
+							Description: "request identifies the stop, the move or the release that needs the backup. Each starts the guest once.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"at", "request"},
+			},
+		},
+		Dependencies: []string{
+			v1.Time{}.OpenAPIModelName()},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_CertificateFailure(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -6831,12 +6863,26 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 							Format:      "",
 						},
 					},
+					"stopOutcome": {
+						SchemaProps: spec.SchemaProps{
+							Description: "stopOutcome tells whether a backup has preceded the stop that power requests: BackedUp or NotBackedUp. It is absent if the user has skipped that backup, or if the outcome is unknown.\n\nPossible enum values:\n - `\"BackedUp\"` means that status.data.stopBackup has the guest's last write.\n - `\"NotBackedUp\"` means that the backup has failed or was impossible.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"BackedUp", "NotBackedUp"},
+						},
+					},
+					"backupStart": {
+						SchemaProps: spec.SchemaProps{
+							Description: "backupStart is set if a guest that was off has been started for its last backup.",
+							Ref:         ref(socialwebv1alpha1.BackupStart{}.OpenAPIModelName()),
+						},
+					},
 				},
 				Required: []string{"number", "repo", "did", "holder", "startedAt", "readyWithinSeconds", "authorizedKey", "rfp"},
 			},
 		},
 		Dependencies: []string{
-			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.AttemptUndelete{}.OpenAPIModelName(), socialwebv1alpha1.AwardPower{}.OpenAPIModelName(), socialwebv1alpha1.AwardSubject{}.OpenAPIModelName(), socialwebv1alpha1.ConsideredBid{}.OpenAPIModelName(), socialwebv1alpha1.RecordReference{}.OpenAPIModelName()},
+			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.AttemptUndelete{}.OpenAPIModelName(), socialwebv1alpha1.AwardPower{}.OpenAPIModelName(), socialwebv1alpha1.AwardSubject{}.OpenAPIModelName(), socialwebv1alpha1.BackupStart{}.OpenAPIModelName(), socialwebv1alpha1.ConsideredBid{}.OpenAPIModelName(), socialwebv1alpha1.RecordReference{}.OpenAPIModelName()},
 	}
 }
 
@@ -8307,7 +8353,7 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref common.ReferenceCall
 					},
 					"finalBackup": {
 						SchemaProps: spec.SchemaProps{
-							Description: "finalBackup is the ID of the complete, consistent backup that contains the last state of a fenced guest. It is cleared if the fence is lost.",
+							Description: "finalBackup is the ID of the complete, consistent backup that contains the last state of a fenced or stopped guest. It is cleared if the guest may have continued.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -8471,7 +8517,7 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref common.ReferenceCall
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "listeningPorts lists at most 64 TCP ports on which the guest listened before its last fence.",
+							Description: "listeningPorts lists at most 64 TCP ports on which the guest listened before its programs were last ended.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -8509,11 +8555,49 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestDataStatus(ref common.ReferenceCall
 							Format:      "",
 						},
 					},
+					"stopBackup": {
+						SchemaProps: spec.SchemaProps{
+							Description: "stopBackup is the backup for stopGeneration. It is absent unless that backup is complete and consistent.",
+							Ref:         ref(socialwebv1alpha1.StopBackup{}.OpenAPIModelName()),
+						},
+					},
+					"resumedAt": {
+						SchemaProps: spec.SchemaProps{
+							Description: "resumedAt is when the guest last continued after its programs were ended.",
+							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"unsavedMounts": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "unsavedMounts lists at most 10 paths that a Compose project mounts, and that have files outside spec.data.paths. It is updated before a move or a stop.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
+					"mountsUnknown": {
+						SchemaProps: spec.SchemaProps{
+							Description: "mountsUnknown is true if the guest has failed to list its unsaved mounts.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			socialwebv1alpha1.Backup{}.OpenAPIModelName(), socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName(), socialwebv1alpha1.DataProgress{}.OpenAPIModelName()},
+			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.Backup{}.OpenAPIModelName(), socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName(), socialwebv1alpha1.DataProgress{}.OpenAPIModelName(), socialwebv1alpha1.StopBackup{}.OpenAPIModelName()},
 	}
 }
 
@@ -8521,7 +8605,7 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestLoss(ref common.ReferenceCallback) 
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "GuestLoss records a guest that ended against your wishes, or whose last writes have no backup.",
+				Description: "GuestLoss records a guest that ended against your wishes, or whose last writes the next guest lacks.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"contract": {
@@ -8542,7 +8626,7 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestLoss(ref common.ReferenceCallback) 
 					},
 					"reason": {
 						SchemaProps: spec.SchemaProps{
-							Description: "reason is HostEnded, GuestUnreachable or FinalBackupFailed.",
+							Description: "reason is HostEnded, GuestUnreachable, FinalBackupFailed or MoveAborted.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -8564,6 +8648,13 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestLoss(ref common.ReferenceCallback) 
 						SchemaProps: spec.SchemaProps{
 							Description: "keptUntil is when the host deletes the disk. It is absent if the host keeps none.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
+						},
+					},
+					"backup": {
+						SchemaProps: spec.SchemaProps{
+							Description: "backup is the ID of the final backup of a guest whose failed move an edit has aborted.",
+							Type:        []string{"string"},
+							Format:      "",
 						},
 					},
 				},
@@ -9862,6 +9953,13 @@ func schema_pkg_apis_socialweb_v1alpha1_PreviousGuest(ref common.ReferenceCallba
 							},
 						},
 					},
+					"stopped": {
+						SchemaProps: spec.SchemaProps{
+							Description: "stopped is true if the guest was stopped when it moved. The new guest then stops as soon as it works.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
 				},
 			},
 		},
@@ -10348,6 +10446,36 @@ func schema_pkg_apis_socialweb_v1alpha1_SecretReference(ref common.ReferenceCall
 					},
 				},
 				Required: []string{"name"},
+			},
+		},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_StopBackup(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "StopBackup is the backup that a guest took after its programs had ended for a stop.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"id": {
+						SchemaProps: spec.SchemaProps{
+							Description: "id is the ID of the backup.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"settings": {
+						SchemaProps: spec.SchemaProps{
+							Description: "settings is a digest of the paths, the exclusions and the location that the backup used.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"id", "settings"},
 			},
 		},
 	}

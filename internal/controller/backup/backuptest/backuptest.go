@@ -3,7 +3,6 @@ package backuptest
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,8 +55,6 @@ type Guest struct {
 	// Unmanaged means that the user data starts programs outside systemd. Restarts counts the restarts that they require.
 	Unmanaged bool
 	Restarts  int
-	// UserData is the phase of a guest that HasUserData. The default is guest.Done.
-	UserData guest.Phase
 	// Inconsistent, OutsideLinks and Warning become the fields of the same names in each BackupResult.
 	Inconsistent string
 	OutsideLinks []string
@@ -67,6 +64,8 @@ type Guest struct {
 	// PreparedWith is the Secret that Prepare has received.
 	PreparedWith map[string][]byte
 	Listening    guest.Ports
+	// Unsaved is the result of UnsavedMounts.
+	Unsaved []string
 	// MaxSpool is the option of the last backup.
 	MaxSpool *int64
 	// Before is optional. It runs before each method except Close, and its error fails the method.
@@ -84,7 +83,7 @@ func (g *Guest) resume() error {
 	if !g.ProgramsEnded || g.FenceID != "" {
 		return nil
 	}
-	g.ProgramsEnded, g.UserData = false, guest.Running
+	g.ProgramsEnded = false
 	g.Restarts++
 	return transfer.ErrRestarting
 }
@@ -103,7 +102,7 @@ func (g *Guest) Phase(ctx context.Context) (guest.Phase, error) {
 	if !g.HasUserData {
 		return guest.Unconfigured, g.before(ctx, "Phase")
 	}
-	return cmp.Or(g.UserData, guest.Done), g.before(ctx, "Phase")
+	return guest.Done, g.before(ctx, "Phase")
 }
 
 // Prepare implements backup.Guest.
@@ -113,7 +112,10 @@ func (g *Guest) Prepare(ctx context.Context, _ string, secret map[string][]byte)
 }
 
 // HasSecret implements backup.Guest.
-func (g *Guest) HasSecret(_ context.Context, data map[string][]byte) (bool, error) {
+func (g *Guest) HasSecret(ctx context.Context, data map[string][]byte) (bool, error) {
+	if err := g.before(ctx, "HasSecret"); err != nil {
+		return false, err
+	}
 	return maps.EqualFunc(g.Delivered, data, bytes.Equal), nil
 }
 
@@ -126,6 +128,11 @@ func (g *Guest) InheritImages(ctx context.Context, record project.ImageRecord) e
 // Ports implements backup.Guest.
 func (g *Guest) Ports(ctx context.Context) (guest.Ports, error) {
 	return g.Listening, g.before(ctx, "Ports")
+}
+
+// UnsavedMounts implements backup.Guest.
+func (g *Guest) UnsavedMounts(ctx context.Context, _ []string) ([]string, error) {
+	return slices.Clone(g.Unsaved), g.before(ctx, "UnsavedMounts")
 }
 
 // Architecture implements backup.Guest.

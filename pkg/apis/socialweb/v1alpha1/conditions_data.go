@@ -7,7 +7,7 @@ const (
 	// ConditionRestored is True once the guest has its data, or has started without data.
 	ConditionRestored = "Restored"
 	// ConditionPortsReturned, which only a ComputeContract has, is True once a new guest listens on
-	// all ports of the guest that it has replaced.
+	// all ports of the guest that it has replaced, or once a guest that has continued listens on its earlier ports.
 	ConditionPortsReturned = "PortsReturned"
 )
 
@@ -59,7 +59,7 @@ const (
 	ReasonLinkOutsidePaths = "LinkOutsidePaths"
 	// ReasonPortsMissing is the reason for PortsReturned=False.
 	ReasonPortsMissing = "PortsMissing"
-	// ReasonBackingUp is a reason for PowerApplied=False: the guest is backed up before it stops.
+	// ReasonBackingUp is a reason for PowerApplied=False: the guest is backed up before it stops, or runs for its last backup.
 	ReasonBackingUp = "BackingUp"
 	// ReasonOverdue means that the newest backup is older than two intervals.
 	ReasonOverdue = "Overdue"

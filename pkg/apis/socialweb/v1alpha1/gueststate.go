@@ -44,7 +44,7 @@ const (
 )
 
 // AnnotationDismissedLosses on a deployment lists awards, separated by commas. Their entries in
-// status.losses are not reported as problems.
+// status.losses are not reported as problems. On a ComputeContract, it dismisses the ports that have not returned.
 const AnnotationDismissedLosses = "infra.socialweb.computer/dismissed-losses"
 
 // StateOf returns a contract's entry in status.states. It returns nil until a controller has seen the contract.

@@ -44,6 +44,6 @@ const (
 	// is an example.
 	AnnotationBaseline = "infra.socialweb.computer/baseline"
 	// AnnotationReleasing marks the AtprotoRepos of a workspace that is being released, so that an
-	// interrupted release can be detected.
+	// interrupted release can be detected. On a ComputeContract, it limits the wait for the final backup.
 	AnnotationReleasing = "infra.socialweb.computer/releasing"
 )

@@ -116,6 +116,34 @@ type ContractAttempt struct {
 	// the guest.
 	// +optional
 	EndUnconfirmed bool `json:"endUnconfirmed,omitempty"`
+	// stopOutcome tells whether a backup has preceded the stop that power requests: BackedUp or NotBackedUp.
+	// It is absent if the user has skipped that backup, or if the outcome is unknown.
+	// +optional
+	StopOutcome StopOutcome `json:"stopOutcome,omitempty"`
+	// backupStart is set if a guest that was off has been started for its last backup.
+	// +optional
+	BackupStart *BackupStart `json:"backupStart,omitempty"`
+}
+
+// StopOutcome tells whether a guest with data was backed up before it was stopped.
+// +enum
+type StopOutcome string
+
+const (
+	// StopBackedUp means that status.data.stopBackup has the guest's last write.
+	StopBackedUp StopOutcome = "BackedUp"
+	// StopNotBackedUp means that the backup has failed or was impossible.
+	StopNotBackedUp StopOutcome = "NotBackedUp"
+)
+
+// BackupStart describes the start of a guest for its last backup. The guest runs for at most ten minutes.
+type BackupStart struct {
+	// at is when the start was requested.
+	// +required
+	At metav1.Time `json:"at"`
+	// request identifies the stop, the move or the release that needs the backup. Each starts the guest once.
+	// +required
+	Request string `json:"request"`
 }
 
 // ConsideredBid is the result of evaluating a bid.

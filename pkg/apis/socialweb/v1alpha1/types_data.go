@@ -135,7 +135,7 @@ type GuestDataStatus struct {
 	// +optional
 	Restored string `json:"restored,omitempty"`
 	// finalBackup is the ID of the complete, consistent backup that contains the last state of a
-	// fenced guest. It is cleared if the fence is lost.
+	// fenced or stopped guest. It is cleared if the guest may have continued.
 	// +optional
 	FinalBackup string `json:"finalBackup,omitempty"`
 	// fenceID identifies the boot and the fence for which finalBackup is valid.
@@ -197,7 +197,8 @@ type GuestDataStatus struct {
 	// hasHook is true if the guest had /etc/infra/before-backup at its last backup.
 	// +optional
 	HasHook bool `json:"hasHook,omitempty"`
-	// listeningPorts lists at most 64 TCP ports on which the guest listened before its last fence.
+	// listeningPorts lists at most 64 TCP ports on which the guest listened before its programs were
+	// last ended.
 	// +optional
 	// +listType=atomic
 	ListeningPorts []int32 `json:"listeningPorts,omitempty"`
@@ -210,6 +211,30 @@ type GuestDataStatus struct {
 	// its data, it is that of the backup to restore. It is absent if it is unknown.
 	// +optional
 	Architecture string `json:"architecture,omitempty"`
+	// stopBackup is the backup for stopGeneration. It is absent unless that backup is complete and consistent.
+	// +optional
+	StopBackup *StopBackup `json:"stopBackup,omitempty"`
+	// resumedAt is when the guest last continued after its programs were ended.
+	// +optional
+	ResumedAt *metav1.Time `json:"resumedAt,omitempty"`
+	// unsavedMounts lists at most 10 paths that a Compose project mounts, and that have files outside
+	// spec.data.paths. It is updated before a move or a stop.
+	// +optional
+	// +listType=atomic
+	UnsavedMounts []string `json:"unsavedMounts,omitempty"`
+	// mountsUnknown is true if the guest has failed to list its unsaved mounts.
+	// +optional
+	MountsUnknown bool `json:"mountsUnknown,omitempty"`
+}
+
+// StopBackup is the backup that a guest took after its programs had ended for a stop.
+type StopBackup struct {
+	// id is the ID of the backup.
+	// +required
+	ID string `json:"id"`
+	// settings is a digest of the paths, the exclusions and the location that the backup used.
+	// +required
+	Settings string `json:"settings"`
 }
 
 // BackupRequestResult is the outcome of a backup or claim that an annotation requested.
@@ -350,4 +375,7 @@ type PreviousGuest struct {
 	// +optional
 	// +listType=atomic
 	Ports []ContractPort `json:"ports,omitempty"`
+	// stopped is true if the guest was stopped when it moved. The new guest then stops as soon as it works.
+	// +optional
+	Stopped bool `json:"stopped,omitempty"`
 }

@@ -66,7 +66,7 @@ type MoveStatus struct {
 	Message string `json:"message,omitempty"`
 }
 
-// GuestLoss records a guest that ended against your wishes, or whose last writes have no backup.
+// GuestLoss records a guest that ended against your wishes, or whose last writes the next guest lacks.
 type GuestLoss struct {
 	// contract is the name of the contract.
 	// +required
@@ -74,7 +74,7 @@ type GuestLoss struct {
 	// award is the record key of the lost guest's award. You can pass it to `kubectl infra undelete --award`.
 	// +required
 	Award string `json:"award"`
-	// reason is HostEnded, GuestUnreachable or FinalBackupFailed.
+	// reason is HostEnded, GuestUnreachable, FinalBackupFailed or MoveAborted.
 	// +required
 	Reason string `json:"reason"`
 	// since is the time of the guest's last backup, or of its start if it has none. Later writes exist
@@ -84,7 +84,11 @@ type GuestLoss struct {
 	// at is when the loss was noticed.
 	// +required
 	At metav1.Time `json:"at"`
-	// keptUntil is when the host deletes the disk. It is absent if the host keeps none.
+	// keptUntil is when the host deletes the disk. It is absent if the host keeps none. If backup is set,
+	// it is when that backup can expire.
 	// +optional
 	KeptUntil *metav1.Time `json:"keptUntil,omitempty"`
+	// backup is the ID of the final backup of a guest whose failed move an edit has aborted.
+	// +optional
+	Backup string `json:"backup,omitempty"`
 }

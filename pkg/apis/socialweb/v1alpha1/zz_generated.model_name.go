@@ -66,6 +66,11 @@ func (in BackupSource) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in BackupStart) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupStart"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in CertificateFailure) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CertificateFailure"
 }
@@ -378,6 +383,11 @@ func (in SSHCertificateRequestStatus) OpenAPIModelName() string {
 // OpenAPIModelName returns the OpenAPI model name for this type.
 func (in SecretReference) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.SecretReference"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in StopBackup) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.StopBackup"
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.

@@ -236,6 +236,16 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupStart
+  map:
+    fields:
+    - name: at
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: request
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CertificateFailure
   map:
     fields:
@@ -689,6 +699,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: awardedAt
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: backupStart
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupStart
     - name: bid
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RecordReference
@@ -764,6 +777,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: stopDeferred
       type:
         scalar: boolean
+    - name: stopOutcome
+      type:
+        scalar: string
     - name: subject
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AwardSubject
@@ -1305,6 +1321,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: mountsUnknown
+      type:
+        scalar: boolean
     - name: observedBackup
       type:
         scalar: string
@@ -1329,6 +1348,12 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: restoring
       type:
         scalar: string
+    - name: resumedAt
+      type:
+        namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: stopBackup
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.StopBackup
     - name: stopGeneration
       type:
         scalar: numeric
@@ -1337,6 +1362,12 @@ var schemaYAML = typed.YAMLObject(`types:
         list:
           elementType:
             scalar: numeric
+          elementRelationship: atomic
+    - name: unsavedMounts
+      type:
+        list:
+          elementType:
+            scalar: string
           elementRelationship: atomic
     - name: verified
       type:
@@ -1351,6 +1382,9 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+    - name: backup
+      type:
+        scalar: string
     - name: contract
       type:
         scalar: string
@@ -1788,6 +1822,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: stopped
+      type:
+        scalar: boolean
     - name: userData
       type:
         scalar: string
@@ -1919,6 +1956,17 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: namespace
       type:
         scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.StopBackup
+  map:
+    fields:
+    - name: id
+      type:
+        scalar: string
+      default: ""
+    - name: settings
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.TCPRoute
   map:
     fields:

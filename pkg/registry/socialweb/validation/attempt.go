@@ -37,6 +37,12 @@ func validateAttempt(a, old *v1alpha1.ContractAttempt, path *field.Path) field.E
 	if a.Power != nil {
 		errs = append(errs, ValidatePower(*a.Power, path.Child("power"))...)
 	}
+	if a.StopOutcome != "" {
+		errs = append(errs, validateEnum(a.StopOutcome, []v1alpha1.StopOutcome{v1alpha1.StopBackedUp, v1alpha1.StopNotBackedUp}, path.Child("stopOutcome"))...)
+	}
+	if start := a.BackupStart; start != nil {
+		errs = append(errs, validateLength(start.Request, v1alpha1.MaxBackupTokenBytes, path.Child("backupStart", "request"))...)
+	}
 	if u := a.Undelete; u != nil {
 		errs = append(errs, validateRecordReference(u.Receipt, lexicons.MarketReceipt, path.Child("undelete", "receipt"))...)
 		errs = append(errs, validateHostKeys(u.SSHHostKeys, path.Child("undelete", "sshHostKeys"))...)

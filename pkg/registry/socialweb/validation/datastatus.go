@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -42,6 +43,7 @@ func validateGuestDataStatus(s *v1alpha1.GuestDataStatus, path *field.Path) fiel
 		{"appliedFrom", len(s.AppliedFrom), v1alpha1.MaxAppliedFrom},
 		{"missingPaths", len(s.MissingPaths), v1alpha1.MaxDataPaths},
 		{"listeningPorts", len(s.ListeningPorts), v1alpha1.MaxListeningPorts},
+		{"unsavedMounts", len(s.UnsavedMounts), model.MaxUnsavedMounts},
 		{"takenPorts", len(s.TakenPorts), v1alpha1.MaxTakenPorts},
 	} {
 		if list.length > list.limit {
@@ -50,6 +52,13 @@ func validateGuestDataStatus(s *v1alpha1.GuestDataStatus, path *field.Path) fiel
 	}
 	for i, from := range s.AppliedFrom {
 		errs = append(errs, validateRestoreKey(from, path.Child("appliedFrom").Index(i))...)
+	}
+	for i, mount := range s.UnsavedMounts {
+		errs = append(errs, validateLength(mount, MaxMessage, path.Child("unsavedMounts").Index(i))...)
+	}
+	if b, at := s.StopBackup, path.Child("stopBackup"); b != nil {
+		errs = append(errs, validateOptionalID(b.ID, at.Child("id"))...)
+		errs = append(errs, validateLength(b.Settings, v1alpha1.MaxBackupTokenBytes, at.Child("settings"))...)
 	}
 	if r, at := s.LastRequest, path.Child("lastRequest"); r != nil {
 		errs = append(errs, validateLength(r.Token, v1alpha1.MaxBackupTokenBytes, at.Child("token"))...)

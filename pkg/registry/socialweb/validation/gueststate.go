@@ -39,6 +39,7 @@ func validateLosses(losses []v1alpha1.GuestLoss, path *field.Path) field.ErrorLi
 		errs = append(errs, validateLabel(loss.Contract, at.Child("contract"))...)
 		errs = append(errs, validateLength(loss.Award, MaxHolder, at.Child("award"))...)
 		errs = append(errs, validateLength(loss.Reason, MaxMessage, at.Child("reason"))...)
+		errs = append(errs, validateOptionalID(loss.Backup, at.Child("backup"))...)
 	}
 	return errs
 }

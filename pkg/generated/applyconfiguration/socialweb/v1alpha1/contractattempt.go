@@ -74,6 +74,11 @@ type ContractAttemptApplyConfiguration struct {
 	// endUnconfirmed is true if the contract has finished although its host has not confirmed the end of
 	// the guest.
 	EndUnconfirmed *bool `json:"endUnconfirmed,omitempty"`
+	// stopOutcome tells whether a backup has preceded the stop that power requests: BackedUp or NotBackedUp.
+	// It is absent if the user has skipped that backup, or if the outcome is unknown.
+	StopOutcome *socialwebv1alpha1.StopOutcome `json:"stopOutcome,omitempty"`
+	// backupStart is set if a guest that was off has been started for its last backup.
+	BackupStart *BackupStartApplyConfiguration `json:"backupStart,omitempty"`
 }
 
 // ContractAttemptApplyConfiguration constructs a declarative configuration of the ContractAttempt type for use with
@@ -286,5 +291,21 @@ func (b *ContractAttemptApplyConfiguration) WithMayBeFull(value bool) *ContractA
 // If called multiple times, the EndUnconfirmed field is set to the value of the last call.
 func (b *ContractAttemptApplyConfiguration) WithEndUnconfirmed(value bool) *ContractAttemptApplyConfiguration {
 	b.EndUnconfirmed = &value
+	return b
+}
+
+// WithStopOutcome sets the StopOutcome field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the StopOutcome field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithStopOutcome(value socialwebv1alpha1.StopOutcome) *ContractAttemptApplyConfiguration {
+	b.StopOutcome = &value
+	return b
+}
+
+// WithBackupStart sets the BackupStart field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the BackupStart field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithBackupStart(value *BackupStartApplyConfiguration) *ContractAttemptApplyConfiguration {
+	b.BackupStart = value
 	return b
 }

@@ -2,6 +2,10 @@
 
 package v1alpha1
 
+import (
+	v1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
 // GuestDataStatusApplyConfiguration represents a declarative configuration of the GuestDataStatus type for use
 // with apply.
 //
@@ -16,7 +20,7 @@ type GuestDataStatusApplyConfiguration struct {
 	// guest starts without data.
 	Restored *string `json:"restored,omitempty"`
 	// finalBackup is the ID of the complete, consistent backup that contains the last state of a
-	// fenced guest. It is cleared if the fence is lost.
+	// fenced or stopped guest. It is cleared if the guest may have continued.
 	FinalBackup *string `json:"finalBackup,omitempty"`
 	// fenceID identifies the boot and the fence for which finalBackup is valid.
 	FenceID *string `json:"fenceID,omitempty"`
@@ -57,7 +61,8 @@ type GuestDataStatusApplyConfiguration struct {
 	MissingPaths []string `json:"missingPaths,omitempty"`
 	// hasHook is true if the guest had /etc/infra/before-backup at its last backup.
 	HasHook *bool `json:"hasHook,omitempty"`
-	// listeningPorts lists at most 64 TCP ports on which the guest listened before its last fence.
+	// listeningPorts lists at most 64 TCP ports on which the guest listened before its programs were
+	// last ended.
 	ListeningPorts []int32 `json:"listeningPorts,omitempty"`
 	// takenPorts lists at most 256 TCP ports that a Standby guest cannot use, because it shares its
 	// network with other processes.
@@ -65,6 +70,15 @@ type GuestDataStatusApplyConfiguration struct {
 	// architecture is the processor architecture of the guest's data, such as amd64. Until the guest has
 	// its data, it is that of the backup to restore. It is absent if it is unknown.
 	Architecture *string `json:"architecture,omitempty"`
+	// stopBackup is the backup for stopGeneration. It is absent unless that backup is complete and consistent.
+	StopBackup *StopBackupApplyConfiguration `json:"stopBackup,omitempty"`
+	// resumedAt is when the guest last continued after its programs were ended.
+	ResumedAt *v1.Time `json:"resumedAt,omitempty"`
+	// unsavedMounts lists at most 10 paths that a Compose project mounts, and that have files outside
+	// spec.data.paths. It is updated before a move or a stop.
+	UnsavedMounts []string `json:"unsavedMounts,omitempty"`
+	// mountsUnknown is true if the guest has failed to list its unsaved mounts.
+	MountsUnknown *bool `json:"mountsUnknown,omitempty"`
 }
 
 // GuestDataStatusApplyConfiguration constructs a declarative configuration of the GuestDataStatus type for use with
@@ -275,5 +289,39 @@ func (b *GuestDataStatusApplyConfiguration) WithTakenPorts(values ...int32) *Gue
 // If called multiple times, the Architecture field is set to the value of the last call.
 func (b *GuestDataStatusApplyConfiguration) WithArchitecture(value string) *GuestDataStatusApplyConfiguration {
 	b.Architecture = &value
+	return b
+}
+
+// WithStopBackup sets the StopBackup field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the StopBackup field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithStopBackup(value *StopBackupApplyConfiguration) *GuestDataStatusApplyConfiguration {
+	b.StopBackup = value
+	return b
+}
+
+// WithResumedAt sets the ResumedAt field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ResumedAt field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithResumedAt(value v1.Time) *GuestDataStatusApplyConfiguration {
+	b.ResumedAt = &value
+	return b
+}
+
+// WithUnsavedMounts adds the given value to the UnsavedMounts field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the UnsavedMounts field.
+func (b *GuestDataStatusApplyConfiguration) WithUnsavedMounts(values ...string) *GuestDataStatusApplyConfiguration {
+	for i := range values {
+		b.UnsavedMounts = append(b.UnsavedMounts, values[i])
+	}
+	return b
+}
+
+// WithMountsUnknown sets the MountsUnknown field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the MountsUnknown field is set to the value of the last call.
+func (b *GuestDataStatusApplyConfiguration) WithMountsUnknown(value bool) *GuestDataStatusApplyConfiguration {
+	b.MountsUnknown = &value
 	return b
 }

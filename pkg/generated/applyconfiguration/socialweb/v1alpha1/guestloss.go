@@ -9,13 +9,13 @@ import (
 // GuestLossApplyConfiguration represents a declarative configuration of the GuestLoss type for use
 // with apply.
 //
-// GuestLoss records a guest that ended against your wishes, or whose last writes have no backup.
+// GuestLoss records a guest that ended against your wishes, or whose last writes the next guest lacks.
 type GuestLossApplyConfiguration struct {
 	// contract is the name of the contract.
 	Contract *string `json:"contract,omitempty"`
 	// award is the record key of the lost guest's award. You can pass it to `kubectl infra undelete --award`.
 	Award *string `json:"award,omitempty"`
-	// reason is HostEnded, GuestUnreachable or FinalBackupFailed.
+	// reason is HostEnded, GuestUnreachable, FinalBackupFailed or MoveAborted.
 	Reason *string `json:"reason,omitempty"`
 	// since is the time of the guest's last backup, or of its start if it has none. Later writes exist
 	// only on the guest's disk.
@@ -24,6 +24,8 @@ type GuestLossApplyConfiguration struct {
 	At *v1.Time `json:"at,omitempty"`
 	// keptUntil is when the host deletes the disk. It is absent if the host keeps none.
 	KeptUntil *v1.Time `json:"keptUntil,omitempty"`
+	// backup is the ID of the final backup of a guest whose failed move an edit has aborted.
+	Backup *string `json:"backup,omitempty"`
 }
 
 // GuestLossApplyConfiguration constructs a declarative configuration of the GuestLoss type for use with
@@ -77,5 +79,13 @@ func (b *GuestLossApplyConfiguration) WithAt(value v1.Time) *GuestLossApplyConfi
 // If called multiple times, the KeptUntil field is set to the value of the last call.
 func (b *GuestLossApplyConfiguration) WithKeptUntil(value v1.Time) *GuestLossApplyConfiguration {
 	b.KeptUntil = &value
+	return b
+}
+
+// WithBackup sets the Backup field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Backup field is set to the value of the last call.
+func (b *GuestLossApplyConfiguration) WithBackup(value string) *GuestLossApplyConfiguration {
+	b.Backup = &value
 	return b
 }

@@ -28,6 +28,8 @@ type PreviousGuestApplyConfiguration struct {
 	Image *string `json:"image,omitempty"`
 	// ports lists the ports that the guest exposed.
 	Ports []ContractPortApplyConfiguration `json:"ports,omitempty"`
+	// stopped is true if the guest was stopped when it moved. The new guest then stops as soon as it works.
+	Stopped *bool `json:"stopped,omitempty"`
 }
 
 // PreviousGuestApplyConfiguration constructs a declarative configuration of the PreviousGuest type for use with
@@ -122,5 +124,13 @@ func (b *PreviousGuestApplyConfiguration) WithPorts(values ...*ContractPortApply
 		}
 		b.Ports = append(b.Ports, *values[i])
 	}
+	return b
+}
+
+// WithStopped sets the Stopped field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Stopped field is set to the value of the last call.
+func (b *PreviousGuestApplyConfiguration) WithStopped(value bool) *PreviousGuestApplyConfiguration {
+	b.Stopped = &value
 	return b
 }
