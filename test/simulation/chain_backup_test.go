@@ -53,6 +53,8 @@ func (s *site) dataChanged(c *contract) {
 		return
 	}
 	s.checkOneActive()
+	s.noteFailover(c)
+	s.noteAbort(c)
 	for _, other := range append(backupAPI{s}.Sharing(workspace, dataRepository), c) {
 		s.backups.enqueue(backup.Key{Workspace: workspace, Name: other.Name})
 	}
@@ -93,6 +95,9 @@ func (c *chain) guestOf(cc *contract) *disk {
 type backupAPI struct{ *site }
 
 func (a backupAPI) Contract(ctx context.Context, k backup.Key) (*contract, error) {
+	if a.readFails("a ComputeContract") {
+		return nil, errReadFailed
+	}
 	return a.contracts.get(ctx, k.Name)
 }
 
@@ -116,6 +121,9 @@ func (a backupAPI) Holder(context.Context, string, string) (string, error) {
 }
 
 func (a backupAPI) Locate(context.Context, string, *v1alpha1.SecretReference) (storage.Backend, []string, error) {
+	if a.readFails("the storage") {
+		return nil, nil, fmt.Errorf("%w: outage", storage.ErrUnavailable)
+	}
 	if a.data.wrongStorage {
 		return &backupStorage{teststorage.NewMemory(), a.site}, backupPasswords, nil
 	}
@@ -221,6 +229,9 @@ type guestSession struct {
 func (s *guestSession) call(ctx context.Context, what string, do func(*disk) error) error {
 	return call(ctx, what, func() error {
 		g, err := s.login(s.cc)
+		if err == nil && s.readFails("the guest") {
+			err = errReadFailed
+		}
 		if err != nil {
 			if g := s.guestOf(s.cc); g != nil {
 				g.missedAt = s.tick()
@@ -240,8 +251,6 @@ func (s *guestSession) Phase(ctx context.Context) (phase guest.Phase, err error)
 			phase, g.restoredAt = guest.Unconfigured, s.tick()
 		case g.userDataFails:
 			phase = guest.Failed
-		case g.repeatsUserData:
-			phase, g.repeatsUserData = guest.Running, false
 		default:
 			phase = guest.Done
 		}
@@ -265,6 +274,8 @@ func (*guestSession) InheritImages(context.Context, project.ImageRecord) error {
 func (*guestSession) HasSecret(context.Context, map[string][]byte) (bool, error) { return true, nil }
 
 func (*guestSession) Ports(context.Context) (guest.Ports, error) { return guest.Ports{}, nil }
+
+func (*guestSession) UnsavedMounts(context.Context, []string) ([]string, error) { return nil, nil }
 
 func (*guestSession) CheckRestart(context.Context) error { return nil }
 
@@ -369,7 +380,7 @@ func (s *guestSession) Unfence(ctx context.Context) error {
 		if g.fenceID != "" {
 			s.note("  %s continues", g)
 		}
-		g.fenceID = ""
+		g.fenceID, g.escaped = "", false
 		s.checkExclusive(g)
 		if g.programsEnded {
 			return s.restart(g)
@@ -379,8 +390,8 @@ func (s *guestSession) Unfence(ctx context.Context) error {
 }
 
 func (s *guestSession) restart(g *disk) error {
-	s.note("  %s restarts, and runs its user data again", g)
-	g.programsEnded, g.repeatsUserData = false, true
+	s.note("  %s restarts", g)
+	g.programsEnded = false
 	return transfer.ErrRestarting
 }
 

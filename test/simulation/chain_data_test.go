@@ -206,6 +206,9 @@ func dataTimePasses(c *chain) {
 func (s *site) addData(d *lifecycle.Deployment) {
 	c := &d.Spec.Contracts[0]
 	c.Data = &v1alpha1.ContractData{Paths: []string{"/srv"}, EverySeconds: new(int32(4 * 3600)), KeepDays: new(int32(1))}
+	if s.data.keepsNoDisk {
+		c.KeepSeconds = new(int32(0))
+	}
 	for _, h := range s.centers {
 		c.BidderDIDs = append(c.BidderDIDs, h.pds.did)
 	}
@@ -327,6 +330,7 @@ func dataFault(c *chain) {
 	default:
 		g := choose(c, guests...)
 		c.note("%s reboots", g)
+		g.escaped = g.escaped || g.fenceID != "" || g.programsEnded
 		g.reboot()
 	}
 }
@@ -346,6 +350,7 @@ func (s *site) lacksFailover(v *view) bool {
 // followMessages applies the remedy that the conditions of the Infra name.
 func followMessages(c *chain) {
 	for _, s := range c.sites {
+		s.followReleases()
 		v := s.views[dataInfra]
 		if v == nil || s.server.stopped {
 			continue
@@ -357,6 +362,8 @@ func followMessages(c *chain) {
 			_ = s.editData("agrees", func(*v1alpha1.Contract) {})
 		case declared.PowerState == v1alpha1.PowerStopped:
 			_ = s.setPower(dataInfra, v1alpha1.PowerRunning, "")
+		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonMoveAborted:
+			s.annotate(old, v1alpha1.AnnotationAbortedMove, "")
 		case reason(v1alpha1.ConditionRestored) == v1alpha1.ReasonBackupNotFound && declared.Data.From != "":
 			_ = s.editData("removes data.from", func(c *v1alpha1.Contract) { c.Data.From = "" })
 		case strings.Contains(conditionOf(v.Status.Conditions, v1alpha1.ConditionMoving).Message, " --force`"):
@@ -368,9 +375,13 @@ func followMessages(c *chain) {
 		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonMoveFailed && old != nil && old.Spec.DataRole == v1alpha1.DataFenced,
 			next != nil && next.dead && s.current(v.Status.Replacements).Spec.DataRole == v1alpha1.DataActive:
 			s.abortMove()
+		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonAborting && v.Status.States[0].State == v1alpha1.GuestMoveBlocked:
+			s.abortMove()
+		case reason(v1alpha1.ConditionGuestStopped) == v1alpha1.ReasonPoweredOff:
+			_ = s.setPower(dataInfra, v1alpha1.PowerRunning, strconv.Itoa(c.tick()))
 		case declared.State != v1alpha1.ContractRequested || s.mount.Observer:
 		case reason(v1alpha1.ConditionBackedUp) == v1alpha1.ReasonSuperseded, s.lacksFailover(v),
-			slices.Contains([]string{"Over", "Failed"}, reason("Stalled")), reason("Stalled") == v1alpha1.ReasonUserDataFailed:
+			slices.Contains([]string{"Over", "Failed", "Changed"}, reason("Stalled")), reason("Stalled") == v1alpha1.ReasonUserDataFailed:
 			if s.setState(dataInfra, "a", v1alpha1.ContractStaged) == nil {
 				c.settle(time.Minute)
 				_ = s.setState(dataInfra, "a", v1alpha1.ContractRequested)
@@ -382,7 +393,7 @@ func followMessages(c *chain) {
 // recoverData ends all faults, follows the documented recovery and the messages, and finally deletes
 // everything.
 func (c *chain) recoverData() {
-	c.data.failUserData = false
+	c.data.failUserData, c.data.failAfter = false, 0
 	for _, g := range c.disks {
 		g.hookFails, g.fenceFails = false, false
 	}

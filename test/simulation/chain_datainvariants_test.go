@@ -10,7 +10,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
-	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/internal/util/authorizedkey"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -32,6 +31,8 @@ import (
 //	D8 A new guest runs data.prepare before it receives data, and an adopted guest never runs it.
 //	D9 Two guests never serve at once. A reboot or a lost store can defeat a fence, so only the scenarios
 //	   without those faults check this.
+//
+// chain_writes_test.go has the invariant for a guest's last writes.
 type dataOracle struct {
 	storage *teststorage.Memory
 	// storageDown makes every operation fail, and wrongStorage shows the controllers an empty location.
@@ -51,6 +52,7 @@ type dataOracle struct {
 	owner  *disk
 	// written is the number of the last row.
 	written int
+	writesOracle
 }
 
 const (
@@ -66,9 +68,8 @@ type dataFacts struct {
 	// A killed guest serves again after a reboot. A dead guest never answers again.
 	killed, dead, userDataFails     bool
 	hookFails, fenceFails, prepared bool
-	// programsEnded is true from a last backup until the guest restarts. The field repeatsUserData is true
-	// from a restart for that reason until the backup controller has asked.
-	programsEnded, repeatsUserData bool
+	// programsEnded is true from a last backup until the guest restarts.
+	programsEnded bool
 	// stopsFirst is true if a user has allowed a move to end this guest first.
 	stopsFirst bool
 	// claimed is true once the guest has added a backup.
@@ -82,6 +83,7 @@ type dataFacts struct {
 	lossReported bool
 	// These sequence numbers belong to the last reboot, failed login and restore.
 	rebootedAt, missedAt, restoredAt int
+	writeFacts
 }
 
 func (c *chain) hasData(g *disk) bool {
@@ -131,6 +133,7 @@ func (s *site) snapshotAdded() {
 	}
 	rows, err := readRows(direct, d.repository, next.Tree)
 	s.must(err)
+	s.noteStored(rows)
 	g := s.disks[slices.IndexFunc(s.disks, func(g *disk) bool { return g.award == authorizedkey.Principal(next.AuthorizedKey) })]
 	if g != d.owner || next.Kind == repository.Final {
 		s.note("  %s adds a %s backup of generation %d with %d rows", g, next.Kind, next.Generation, len(rows))
@@ -149,6 +152,7 @@ func (s *site) snapshotAdded() {
 	}
 	g.mayDiscard = g.mayDiscard && g == d.owner
 	d.newest, d.rows, d.owner, g.claimed = next, rows, g, true
+	g.escaped = g.escaped && g.serves()
 }
 
 // mayLoseRows reports whether a new guest may lack rows that no backup contains.
@@ -266,19 +270,6 @@ func (c *chain) mayEndWithData(g *disk) bool {
 	return c.hasData(g) && (g.unreachable || g.aborted || g.stopsFirst || successor != g && successor.userData != "")
 }
 
-// onlyLacksCurrentSpec reports whether a deployment would be Ready if its guest had applied the current spec. The
-// guest is then outdated, or its user data has failed, and it has no other fault.
-func (s *site) onlyLacksCurrentSpec(conditions []metav1.Condition, requests []v1alpha1.ContractRequest) bool {
-	reasons := []string{"Changed", v1alpha1.ReasonReplacing, v1alpha1.ReasonReplacementFailed, v1alpha1.ReasonUserDataFailed}
-	if !slices.Contains(reasons, conditionOf(conditions, v1alpha1.ConditionReady).Reason) {
-		return false
-	}
-	cc := s.contracts.items[requests[0].ComputeContract]
-	others := fault.With(cc.Status.Conditions, v1alpha1.ConditionConfigured, nil)
-	return fault.Judge(others, cc.Spec.PowerState == v1alpha1.PowerStopped).DeploymentReady == nil &&
-		conditionOf(conditions, v1alpha1.ConditionRecordValid).Status != metav1.ConditionFalse
-}
-
 // checkDataServed checks D6.
 func (s *site) checkDataServed() {
 	v := s.views[dataInfra]
@@ -286,7 +277,7 @@ func (s *site) checkDataServed() {
 		return
 	}
 	ready, backedUp := conditionOf(v.Status.Conditions, v1alpha1.ConditionReady), conditionOf(v.Status.Conditions, v1alpha1.ConditionBackedUp)
-	if ready.Status != metav1.ConditionTrue && !s.onlyLacksCurrentSpec(v.Status.Conditions, v.Status.Requests) || backedUp.Status != metav1.ConditionTrue || len(v.Status.Replacements) > 0 {
+	if ready.Status != metav1.ConditionTrue || backedUp.Status != metav1.ConditionTrue || len(v.Status.Replacements) > 0 {
 		s.violate("D6: %s does not settle: %+v", dataInfra, v.Status.Conditions)
 	}
 	if g := s.guestOf(s.contracts.items[v.Status.Requests[0].ComputeContract]); g != s.data.owner || !g.serves() || s.now.Sub(s.data.newest.Time) > day/2 {

@@ -113,7 +113,7 @@ func (s *site) forgetLosses() {
 func (s *site) remembers(g *disk) bool {
 	v := s.views[dataInfra]
 	sameObject := v != nil && v.UID == g.managedBy && s.incarnation == g.managedIn
-	return sameObject && !g.lossForgotten && s.now.Sub(g.managedAt) < 6*day
+	return sameObject && !g.lossForgotten && !g.unseen && s.now.Sub(g.managedAt) < 6*day
 }
 
 func TestGuestThatEndedWithoutAReceiptHasAProblem(t *testing.T) {

@@ -108,9 +108,10 @@ func (v *volume) change(ctx context.Context, ref provider.Ref, do func() error) 
 		seen, _ := v.Provider.Observe(direct, ref) // the fake cannot fail here
 		for i := range seen.Guests {
 			g := v.disks[seen.Guests[i].Name]
-			if g.stopped = seen.Guests[i].Phase == hostingv1.GuestStopped; g.stopped {
+			if g.stopped = seen.Guests[i].Phase == hostingv1.GuestStopped; g.stopped || g.boot != seen.Ledger.Boot {
 				g.reboot()
 			}
+			g.noteBoot(seen.Ledger.Boot)
 		}
 		return err
 	})

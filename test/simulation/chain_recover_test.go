@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/controller/backup"
@@ -122,10 +123,13 @@ func (l loss) run(c *chain) (completed bool) {
 }
 
 func (s *site) infraOf(context.Context, *contract) (*v1alpha1.Infra, error) {
+	if s.readFails("the Infra") {
+		return nil, errReadFailed
+	}
 	if v := s.views[dataInfra]; v != nil {
 		return v.Infra().DeepCopy(), nil
 	}
-	return nil, errRefused
+	return nil, apierrors.NewNotFound(v1alpha1.Resource("infras"), dataInfra)
 }
 
 func (s *site) orphanOf(_ context.Context, _, award string) (string, error) {

@@ -95,6 +95,9 @@ func (c *chain) tearDown() {
 			_ = s.remove(v.Name) // The result is checked below.
 		}
 		c.settle(time.Hour)
+		for range 2 {
+			s.followReleases()
+		}
 	}
 	c.forEachOrphan(func(s *site, orphan recovery.Award) error { return s.releaseOrphan(orphan.Key) })
 	c.settle(time.Hour)

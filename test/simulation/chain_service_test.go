@@ -48,6 +48,9 @@ func (s *site) steer(annotation string) {
 	old := s.current(v.Status.Requests)
 	if g := s.guestOf(old); g != nil {
 		s.note("%s: user sets %s", s.name, annotation)
+		if next := s.guestOf(s.current(v.Status.Replacements)); annotation == v1alpha1.AnnotationForceMove && next != nil {
+			g.skipped, next.skipped = true, true
+		}
 		g.stopsFirst = g.stopsFirst || annotation == v1alpha1.AnnotationStopFirst
 		s.annotate(old, annotation, string(v.Status.Replacements[0].UID))
 	}

@@ -91,7 +91,11 @@ func (v *volume) checkKeptDisks() {
 		first := g.first()
 		first.destroyed, first.discarded = true, first.discarded || g.broken
 		c.checkPromise(first)
-		if !g.wasKept && !first.discarded && g.userData != "" && !isJob(c.requests[g.userData].deployment) {
+		if !g.wasKept && c.hasData(g) {
+			c.checkWritesStored(g)
+		}
+		optedOut := c.hasData(g) && c.data.keepsNoDisk
+		if !g.wasKept && !first.discarded && g.userData != "" && !isJob(c.requests[g.userData].deployment) && !optedOut {
 			c.violate("C7: the disk of %s is not kept", g)
 		}
 	}

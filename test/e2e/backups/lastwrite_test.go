@@ -4,13 +4,16 @@ package backups
 
 import (
 	"fmt"
+	"net"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
 const madeUpPassword = "correct-horse-battery-staple"
@@ -50,10 +53,12 @@ func TestServiceKeepsItsLastWriteAndItsPassword(t *testing.T) {
 	w.edit("db", "contracts/0/userData", `"#!/bin/sh\nexit 1\n"`)
 	w.Await("computecontracts", ".items[*].spec.dataRole", "Fenced Fenced")
 	w.Shell("kubectl infra move db --abort --timeout=3m")
-	require.Equal(t, "before-abort", read())
+	require.Equal(t, "before-abort\n", w.ssh("db", "cat /srv/db/saved"))
 	require.Equal(t, g, w.awaitGuest("db", guest{}))
 
 	t.Log("resize")
+	w.Shell("kubectl infra resize db --memory 3Gi --timeout=3m") // Only a new guest starts the service again.
+	g = w.awaitGuest("db", g)
 	write("before-resize")
 	w.Shell("kubectl infra resize db --memory 2Gi --timeout=3m")
 	require.Equal(t, "before-resize", read())
@@ -69,4 +74,72 @@ func TestServiceKeepsItsLastWriteAndItsPassword(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(blocks), "computer.socialweb.market")
 	require.NotContains(t, string(blocks), madeUpPassword)
+}
+
+// firstBoot is user data that does harm if it runs twice on a disk. It also starts a server outside systemd.
+const firstBoot = `#!/bin/sh
+rm -rf /var/www && mkdir -p /var/www /srv/db
+od -An -N16 -tx8 /dev/urandom >/root/key
+busybox httpd -p %s -h /var/www
+`
+
+func TestScriptRunsOnceAndTheLastWriteSurvives(t *testing.T) {
+	t.Parallel()
+	w, _ := oneHost(t)
+	address, err := testport.Free()
+	require.NoError(t, err)
+	_, port, _ := net.SplitHostPort(address)
+	apply := func(script string) {
+		w.Shell("kubectl apply -f " + w.WriteFile("site.json", fmt.Sprintf(`{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": "site"},
+			"spec": {"private": true, "backups": [{"contract": "front"}],
+			"contracts": [{"name": "front", "state": "Requested", "replace": "OnChange", "userData": %q, "data": {"paths": ["/srv/db"]}}]}}`, script)))
+	}
+	script := fmt.Sprintf(firstBoot, address)
+	apply(script)
+	g := w.awaitGuest("site", guest{})
+	w.ssh("site", "echo page >/var/www/index.html; echo first >/srv/db/value; until curl -sf "+address+"; do sleep 0.1; done")
+	const read = "cat /root/key /var/www/index.html /srv/db/value"
+	before := w.ssh("site", read)
+	failMove := func() {
+		apply("#!/bin/sh\necho failed >/srv/db/value\nexit 1\n")
+		w.Await("computecontracts", ".items[*].spec.dataRole", "Fenced Fenced")
+	}
+
+	t.Log("abort a failed move")
+	failMove()
+	require.Regexp(t, "port "+port+".*does not run again", w.Shell("! kubectl infra move site --abort --timeout=3m"))
+	require.Equal(t, before, w.ssh("site", read))
+	require.Regexp(t, "port "+port+".*does not run again", w.Shell("! kubectl infra status site"))
+	w.Shell("kubectl infra status site --dismiss")
+
+	t.Log("revert the manifest of a failed move")
+	failMove()
+	apply(script)
+	w.Await("computecontracts", ".items[*].spec.dataRole", "Active")
+	require.Equal(t, g, w.awaitGuest("site", guest{}))
+	w.Shell("kubectl infra wait site --timeout=3m")
+	require.Equal(t, before, w.ssh("site", read))
+	saved := regexp.MustCompile(`--from (site/front@\w+)`).FindStringSubmatch(w.Shell("! kubectl infra status site"))
+	require.NotNil(t, saved)
+	w.Shell("kubectl infra status site --dismiss")
+
+	t.Log("power off, delete and create")
+	w.ssh("site", "echo last >/srv/db/value; (sleep 1; poweroff) >/dev/null 2>&1 &")
+	w.Await("computecontracts", `.items[*].status.conditions[?(@.type=="GuestStopped")].reason`, "PoweredOff")
+	require.Contains(t, w.Shell("kubectl delete infra site --timeout=3m"), "its services run")
+	apply(script)
+	w.awaitGuest("site", g)
+	require.Equal(t, "last\n", w.ssh("site", "cat /srv/db/value"))
+	w.Shell("kubectl infra status site")
+
+	t.Log("read what the failed guest wrote")
+	w.Shell("kubectl infra create site-failed --from " + saved[1] + " --timeout=3m")
+	require.Equal(t, "failed\n", w.ssh("site-failed", "cat /srv/db/value"))
+
+	t.Log("resize a stopped guest")
+	w.ssh("site", "echo stopped >/srv/db/value")
+	w.Shell("kubectl infra stop site --timeout=3m && kubectl infra resize site --memory 2Gi --timeout=3m")
+	require.Regexp(t, `site +Stopped`, w.Shell("kubectl infra list site"))
+	w.Shell("kubectl infra start site --timeout=3m")
+	require.Equal(t, "stopped\n", w.ssh("site", "cat /srv/db/value"))
 }
