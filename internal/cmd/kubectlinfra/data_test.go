@@ -38,11 +38,12 @@ func TestGuestData(t *testing.T) {
 
 	// The new guest's user data overwrites the word and fails. After the abort, the old guest must run with its own word.
 	p.change(t, "db", func(o *v1alpha1.Infra) {
-		o.Spec.Contracts[0].UserData = "#!/bin/sh\nprintf lost >/srv/db/word\nexit 7\n"
+		o.Spec.Private, o.Spec.Contracts[0].UserData = new(false), "#!/bin/sh\nprintf lost >/srv/db/word\nexit 7\n"
 	})
 	p.background(t, "list", "db", "-w").shows(t, `\ndb +Move blocked `)
 	require.Contains(t, p.run(t, "move", "db", "--abort", "--timeout=2m"), "move aborted")
 	require.Equal(t, "first", read("db"))
+	require.NotContains(t, p.publicRepository(t), "mkdir", "the old guest's script was private")
 
 	clone := p.do(t.Context(), "create", "copy", "--from", "db@"+id, "-q")
 	require.Equal(t, result{out: "infra.socialweb.computer/copy created\n"}, clone)
