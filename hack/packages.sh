@@ -61,7 +61,7 @@ containernetworking-plugins  node                              /usr/lib/cni/brid
 iptables                     standalone,node                   iptables
 ipset                        node                              ipset
 conntrack                    node                              conntrack
-busybox-static               console,node,qemu                 busybox
+busybox-static               console,e2e,node,qemu             busybox
 iproute2                     standalone,node                   ip
 openssl                      e2e,node                          openssl
 mmdebstrap                   qemu,node,windows                 mmdebstrap
