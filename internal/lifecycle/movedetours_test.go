@@ -131,3 +131,32 @@ func TestEditDoesNotEndAMoveWhoseChecksFail(t *testing.T) {
 	w.settle()
 	require.Equal(t, []v1alpha1.DataRole{v1alpha1.DataFenced, v1alpha1.DataActive}, []v1alpha1.DataRole{old.Spec.DataRole, next.Spec.DataRole})
 }
+
+func TestSuccessorOfAGuestThatHasEndedFirstCanBeStopped(t *testing.T) {
+	for name, change := range map[string]func(*dataWorld){
+		"its user data fails": func(w *dataWorld) { w.configure(w.guests[0], metav1.ConditionFalse) },
+		"it is started and stopped": func(w *dataWorld) {
+			w.contract().PowerState = v1alpha1.PowerRunning
+			w.settle()
+			w.contract().PowerState = v1alpha1.PowerStopped
+		},
+	} {
+		w := servingWorld(t)
+		w.configure(w.guests[0], metav1.ConditionUnknown)
+		w.contract().PowerState, w.d.Status.Data[0].Previous = v1alpha1.PowerStopped, &v1alpha1.PreviousGuest{Stopped: true}
+		w.settle()
+		require.Empty(t, w.guests[0].Spec.PowerState, name)
+		change(w)
+		w.settle()
+		require.Equal(t, v1alpha1.PowerStopped, w.guests[0].Spec.PowerState, name)
+	}
+}
+
+func TestBlockedMoveDoesNotRecommendABackupOfAStoppedGuest(t *testing.T) {
+	w := stoppedWorld(t, v1alpha1.StopBackedUp)
+	w.guests[0].Status.Data.MountsUnknown = true
+	w.edit("larger")
+	w.settle()
+	w.place(w.guests[1], hostB)
+	w.expectCondition(v1alpha1.ConditionMoving, metav1.ConditionFalse, v1alpha1.ReasonMoveBlocked, "run `kubectl infra start web front`")
+}

@@ -44,7 +44,7 @@ func (s step) powerForMove(old *v1alpha1.ComputeContract) movePower {
 // runsUntilItWorks reports whether the new guest of a move runs although the contract is stopped.
 func (s step) runsUntilItWorks(r *result, cc *v1alpha1.ComputeContract) bool {
 	if cc == r.current {
-		return r.data.Previous != nil && r.data.Previous.Stopped
+		return r.data.Previous != nil && r.data.Previous.Stopped && promotedFailure(cc) == ""
 	}
 	return s.moves() && (compute.Role(cc) == v1alpha1.DataStandby || compute.Data(s.current).FenceID == compute.FenceOfStop)
 }

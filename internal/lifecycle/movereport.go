@@ -67,7 +67,18 @@ func (s step) blockedByMounts(old *v1alpha1.ComputeContract) *moveReport {
 	if mounts := compute.Data(old).UnsavedMounts; len(mounts) > 0 {
 		return blockedMove(fmt.Sprintf("the move would lose the files in %.500q, which are not backed up; add their directories to data.paths; %s", strings.Join(mounts, ", "), force))
 	}
-	return blockedMove("the old guest has not listed its mounts, so it may have files that are not backed up; to ask again, run " + s.command("backup") + "; " + force)
+	return blockedMove("the old guest has not listed its mounts, so it may have files that are not backed up; to ask again, run " + s.commandForNewBackup(old) + "; " + force)
+}
+
+// commandForNewBackup returns the next step toward another backup of the old guest of a move.
+func (s step) commandForNewBackup(old *v1alpha1.ComputeContract) string {
+	switch {
+	case compute.Role(old) == v1alpha1.DataFenced:
+		return s.command("move", "--abort") + ", start the guest, and repeat the move"
+	case compute.Stopped(old):
+		return s.command("start")
+	}
+	return s.command("backup")
 }
 
 // describeMove returns what the status shows for a state. It returns nil if there is no move to show.
@@ -117,7 +128,7 @@ func (s step) describeDetour(r *result, state moveState) *moveReport {
 		return moveAt(v1alpha1.ReasonWaitingForHost, "no host has bid for a second guest; if the host is full, "+s.command("move", "--stop-first")+" ends the old guest first"+progressOf(next))
 	case movePathMissing:
 		return blockedMove(fmt.Sprintf("the old guest does not have %.300q, so the directory that you meant may not move; correct data.paths, or create the directory and run %s",
-			strings.Join(compute.Data(old).MissingPaths, ", "), s.command("backup")))
+			strings.Join(compute.Data(old).MissingPaths, ", "), s.commandForNewBackup(old)))
 	case moveMountsUnsaved:
 		return s.blockedByMounts(old)
 	case movePowerChanging:

@@ -67,6 +67,9 @@ func (s step) previous(remembered *v1alpha1.PreviousGuest) *v1alpha1.PreviousGue
 		return nil
 	case inEffect(s.entry) && s.matches(s.entry, s.current) && s.serves(s.current):
 		return nil
+	case remembered != nil && !s.wantsStop(): // A later stop does not wait until the new guest works.
+		remembered = remembered.DeepCopy()
+		remembered.Stopped = false
 	}
 	return remembered
 }

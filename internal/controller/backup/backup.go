@@ -202,8 +202,8 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	}
 	if s.Inconsistent && kind == repository.Final {
 		s.Kind = repository.Scheduled
-		if p.memory.failures > 0 && p.owns() && p.snapshots[0].Inconsistent {
-			return s, result, nil // A move or a release can retry without a limit, so it keeps only the first such backup.
+		if p.task == taskFence && p.memory.failures > 0 && p.owns() && p.snapshots[0].Inconsistent {
+			return s, result, nil // A move retries without a limit, so it keeps only the first such backup.
 		}
 	}
 	if err := p.awaitProvenance(); err != nil && p.owns() && p.snapshots[0].Tree == s.Tree {
@@ -260,7 +260,7 @@ func (p *pass) reportOldAgent(ctx context.Context) {
 // are no longer declared. A backup that drops a path requires all declared paths, because a mistyped
 // path would otherwise leave the next guest without data.
 func (p *pass) requiredPaths() (required, dropped []string) {
-	if len(p.snapshots) == 0 {
+	if len(p.snapshots) == 0 || p.c.Spec.DataRole == v1alpha1.DataFenced && p.isSuccessor() { // A failed script can have removed a path.
 		return nil, nil
 	}
 	previous, declared := p.snapshots[0].Paths, p.c.Spec.Data.Paths

@@ -20,6 +20,11 @@ import (
 // minProgress is how many bytes a failed attempt must store to count as progress.
 const minProgress = 1 << 20
 
+// isSuccessor reports whether the guest is the new guest of a move whose old guest still exists.
+func (p *pass) isSuccessor() bool {
+	return slices.ContainsFunc(p.others(), func(other *v1alpha1.ComputeContract) bool { return other.Name == p.c.Spec.Backup.Predecessor })
+}
+
 // fence keeps a Fenced guest stopped, with a final backup of its state.
 func (p *pass) fence(ctx context.Context) error {
 	if !compute.MayBeFenced(p.c) && !p.c.Spec.Backup.Aborted {
@@ -29,7 +34,7 @@ func (p *pass) fence(ctx context.Context) error {
 		return p.fenceDiscarded(ctx)
 	}
 	p.data().FinalBackupFailed = false
-	isSuccessor := slices.ContainsFunc(p.others(), func(other *v1alpha1.ComputeContract) bool { return other.Name == p.c.Spec.Backup.Predecessor })
+	isSuccessor := p.isSuccessor()
 	if !isSuccessor && !compute.MayBeFenced(p.c) && !compute.Stopped(p.c) {
 		if err := p.requireRestart(ctx); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/controller/backup/backuptest"
@@ -238,4 +239,14 @@ func TestUnknownFenceIsLiftedAlthoughBackupsFail(t *testing.T) {
 	w.restart()
 	w.wait(time.Hour)
 	w.equal("running", a.Running(), true)
+}
+
+func TestFailedGuestIsBackedUpAlthoughItsScriptHasRemovedAPath(t *testing.T) {
+	w := newWorld(t)
+	_, next := w.beginMove()
+	w.change("new", succeed("old"))
+	w.configure("new")
+	delete(next.Files, dataPath)
+	w.change("new", condition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed), role(v1alpha1.DataFenced))
+	w.want("new", backedUp, v1alpha1.ReasonFenced)
 }

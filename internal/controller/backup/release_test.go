@@ -150,3 +150,16 @@ func TestUnreadStorageDoesNotProveThatAGuestIsUnused(t *testing.T) {
 	w.wait(maxUrgentDelay)
 	w.equal("finished and the newest backup", []any{w.data("a").Finished, w.newest()}, []any{true, "1:last"})
 }
+
+func TestReleaseStoresAnInconsistentBackupAfterAFailure(t *testing.T) {
+	w := newWorld(t)
+	a := w.serve("a", "first", keepDisk)
+	a.Inconsistent = "a journal changed"
+	w.wait(time.Hour)
+	a.Files[dataPath] = "last"
+	delete(w.guests, "a")
+	w.change("a", release)
+	w.guests["a"] = a
+	w.wait(maxUrgentDelay)
+	w.equal("finished and the newest backup", []any{w.data("a").Finished, w.newest()}, []any{true, "1:last"})
+}

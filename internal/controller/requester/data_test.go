@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
@@ -126,5 +127,20 @@ func TestAdoptedGuestWithoutAnswerIsUnreachable(t *testing.T) {
 		if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionGuestReachable); c != nil || (s.Contract.Status.Receipt != nil) != (next == nil) {
 			t.Errorf("after %v: status = %+v, want no GuestReachable, and a receipt only after a login", next, s.Contract.Status)
 		}
+	}
+}
+
+// The host and its PDS have failed. The release of the failover changes the contract's generation.
+func TestReleaseOfAFailoverStaysUrgent(t *testing.T) {
+	s := withData(t)
+	s.Receipt, s.ReceiptRead, s.Reachable = nil, false, new(false)
+	s.decide()
+	meta.SetStatusCondition(&s.Contract.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionFailureConfirmed, Status: metav1.ConditionTrue})
+	s.releaseGuest()
+	s.Contract.Generation++
+	s.decide()
+	s.decide()
+	if !compute.ReleaseIsUrgent(s.Contract) {
+		t.Errorf("conditions = %+v, want a confirmed failure", s.Contract.Status.Conditions)
 	}
 }

@@ -132,6 +132,9 @@ func (d *decider) reportBoot() {
 // and does not confirm.
 func (d *decider) confirmFailure() {
 	const kind = v1alpha1.ConditionFailureConfirmed
+	if compute.ReleaseRequested(d.Contract) && meta.IsStatusConditionTrue(d.status.Conditions, kind) {
+		return // The condition shows that a failover waits for the release.
+	}
 	if !d.guestUnreachable() {
 		meta.RemoveStatusCondition(&d.status.Conditions, kind)
 	}

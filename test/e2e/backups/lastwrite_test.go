@@ -134,7 +134,7 @@ func TestScriptRunsOnceAndTheLastWriteSurvives(t *testing.T) {
 
 	t.Log("read what the failed guest wrote")
 	w.Shell("kubectl infra create site-failed --from " + saved[1] + " --timeout=3m")
-	require.Equal(t, "failed\n", w.ssh("site-failed", "cat /srv/db/value"))
+	require.Equal(t, "failed\n", w.Shell("kubectl infra exec site-failed -- cat /srv/db/value"))
 
 	t.Log("resize a stopped guest")
 	w.ssh("site", "echo stopped >/srv/db/value")
