@@ -2,23 +2,27 @@ package components
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/kcp/release"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // Releasing a workspace finishes only after the workspace's guests have ended. The AtprotoRepo is
-// deleted last, because the requester needs its account to notify the bidder.
+// deleted last, because the requester needs its account to notify the bidder. The release does not wait for
+// an instruction to skip a final backup.
 func TestReleaseEndsGuests(t *testing.T) {
 	t.Parallel()
 	s := &fixture{T: t, data: t.TempDir()}
@@ -37,7 +41,8 @@ func TestReleaseEndsGuests(t *testing.T) {
 		DID: s.dev.PDS.DID, PDS: s.dev.PDS.URL, Default: true, CredentialsRef: &v1alpha1.CredentialsReference{Name: "alice"},
 	}})
 	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
-	web.Spec.Contracts = []v1alpha1.Contract{{Name: "front", State: v1alpha1.ContractRequested}}
+	web.Spec.Contracts = []v1alpha1.Contract{{Name: "front", State: v1alpha1.ContractRequested, Data: &v1alpha1.ContractData{Paths: []string{"/srv"}}}}
+	web.Spec.Backups, web.Spec.Contracts[0].KeepSeconds = []v1alpha1.ContractBackup{{Contract: "front"}}, new(int32(0))
 	if _, err := s.in("goes").Infras().Create(t.Context(), web, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +53,17 @@ func TestReleaseEndsGuests(t *testing.T) {
 			return false, framework.IgnoreGone(err)
 		}
 		guest = market.BidKey(c.Status.Attempt.RFP.URI)
-		return true, nil
+		skip := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: "%d"}}}`, v1alpha1.AnnotationSkipStopBackup, c.Generation+1)
+		_, err = s.in("goes").ComputeContracts().Patch(ctx, c.Name, types.MergePatchType, skip, metav1.PatchOptions{})
+		return true, err
+	})
+	stop := []byte(`[{"op": "add", "path": "/spec/contracts/0/powerState", "value": "Stopped"}]`)
+	if _, err := s.in("goes").Infras().Patch(t.Context(), "web", types.JSONPatchType, stop, metav1.PatchOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	s.eventually("a stop without a backup", func(ctx context.Context) (bool, error) {
+		c, err := s.in("goes").ComputeContracts().Get(ctx, "infra-web-front", metav1.GetOptions{})
+		return err == nil && compute.LastWriteOf(c) == compute.WriteOutOfReach && compute.RequiresFinalBackup(c), err
 	})
 	if out, err := s.run(release.Options{Force: true, AbandonGuests: true}); err != nil { // The account works, so nothing is abandoned.
 		t.Fatalf("the release failed: %v\n%s", err, out)

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -143,6 +144,18 @@ func TestConnectionFollowsAMove(t *testing.T) {
 	w.restart()
 	w.settle()
 	require.Empty(t, w.db.table.Grants, "a revocation while the requester was off")
+}
+
+func TestGuestThatRunsForItsBackupHasNoConnections(t *testing.T) {
+	for _, pick := range []func(*world) *machine{func(w *world) *machine { return w.web }, func(w *world) *machine { return w.db }} {
+		w := connected(t)
+		w.settle()
+		require.Len(t, w.db.table.Grants, 1)
+		pick(w).Status.Attempt.BackupStart = &v1alpha1.BackupStart{}
+		w.settle()
+		require.Empty(t, w.db.table.Grants)
+		require.False(t, slices.ContainsFunc(w.web.table.Targets, func(to guest.Target) bool { return to.Endpoint != "" }))
+	}
 }
 
 func TestGuestFromAnEditedRecordGetsNoConnection(t *testing.T) {
