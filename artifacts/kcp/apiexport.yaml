@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-cb1a3cd9.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-9c3c28c7.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-805f05ed.infras.socialweb.computer
+    schema: v1alpha1-0f82dfed.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

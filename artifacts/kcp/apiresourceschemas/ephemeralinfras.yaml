@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-cb1a3cd9.ephemeralinfras.socialweb.computer
+  name: v1alpha1-9c3c28c7.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -1090,6 +1090,11 @@ spec:
                             pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                             x-kubernetes-int-or-string: true
                         type: object
+                      scriptsPublished:
+                        description: scriptsPublished is true if a record has contained
+                          the guest's user data and data.prepare. Otherwise, an abort
+                          that puts them back makes the deployment private.
+                        type: boolean
                       sshAuthorizedKeys:
                         description: sshAuthorizedKeys lists the keys that could log
                           in.
@@ -1222,7 +1227,8 @@ spec:
                     type: string
                   keptUntil:
                     description: keptUntil is when the host deletes the disk. It is
-                      absent if the host keeps none.
+                      absent if the host keeps none. If backup is set, it is when
+                      that backup can expire.
                     format: date-time
                     type: string
                   reason:

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-805f05ed.infras.socialweb.computer
+  name: v1alpha1-0f82dfed.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -1062,6 +1062,11 @@ spec:
                             pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                             x-kubernetes-int-or-string: true
                         type: object
+                      scriptsPublished:
+                        description: scriptsPublished is true if a record has contained
+                          the guest's user data and data.prepare. Otherwise, an abort
+                          that puts them back makes the deployment private.
+                        type: boolean
                       sshAuthorizedKeys:
                         description: sshAuthorizedKeys lists the keys that could log
                           in.
@@ -1173,7 +1178,8 @@ spec:
                     type: string
                   keptUntil:
                     description: keptUntil is when the host deletes the disk. It is
-                      absent if the host keeps none.
+                      absent if the host keeps none. If backup is set, it is when
+                      that backup can expire.
                     format: date-time
                     type: string
                   reason:

@@ -8646,7 +8646,7 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestLoss(ref common.ReferenceCallback) 
 					},
 					"keptUntil": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keptUntil is when the host deletes the disk. It is absent if the host keeps none.",
+							Description: "keptUntil is when the host deletes the disk. It is absent if the host keeps none. If backup is set, it is when that backup can expire.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},

@@ -1816,6 +1816,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: resources
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ComputeResources
+    - name: scriptsPublished
+      type:
+        scalar: boolean
     - name: sshAuthorizedKeys
       type:
         list:

@@ -22,7 +22,8 @@ type GuestLossApplyConfiguration struct {
 	Since *v1.Time `json:"since,omitempty"`
 	// at is when the loss was noticed.
 	At *v1.Time `json:"at,omitempty"`
-	// keptUntil is when the host deletes the disk. It is absent if the host keeps none.
+	// keptUntil is when the host deletes the disk. It is absent if the host keeps none. If backup is set,
+	// it is when that backup can expire.
 	KeptUntil *v1.Time `json:"keptUntil,omitempty"`
 	// backup is the ID of the final backup of a guest whose failed move an edit has aborted.
 	Backup *string `json:"backup,omitempty"`

@@ -12,6 +12,9 @@ type PreviousGuestApplyConfiguration struct {
 	Backup *string `json:"backup,omitempty"`
 	// host is the DID of the guest's host.
 	Host *string `json:"host,omitempty"`
+	// scriptsPublished is true if a record has contained the guest's user data and data.prepare. Otherwise, an
+	// abort that puts them back makes the deployment private.
+	ScriptsPublished *bool `json:"scriptsPublished,omitempty"`
 	// vmName is the guest's host name.
 	VMName *string `json:"vmName,omitempty"`
 	// bidderDids lists the hosts that were allowed.
@@ -51,6 +54,14 @@ func (b *PreviousGuestApplyConfiguration) WithBackup(value string) *PreviousGues
 // If called multiple times, the Host field is set to the value of the last call.
 func (b *PreviousGuestApplyConfiguration) WithHost(value string) *PreviousGuestApplyConfiguration {
 	b.Host = &value
+	return b
+}
+
+// WithScriptsPublished sets the ScriptsPublished field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ScriptsPublished field is set to the value of the last call.
+func (b *PreviousGuestApplyConfiguration) WithScriptsPublished(value bool) *PreviousGuestApplyConfiguration {
+	b.ScriptsPublished = &value
 	return b
 }
 
