@@ -313,16 +313,16 @@ func ResumeOf(cc *v1alpha1.ComputeContract) Progress {
 		return Progress{Ready: true}
 	}
 	health, ports := compute.Health(cc), meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionPortsReturned)
-	failed := func(cause string) Progress {
-		return Progress{Obstacle: "the old guest continues, but " + printable.Line(cause), Blocked: true, patience: fault.PortsPatience}
+	failed := func(cause string, patience time.Duration) Progress {
+		return Progress{Obstacle: "the old guest continues, but " + printable.Line(cause), Blocked: true, patience: patience}
 	}
 	switch {
 	case health != nil && health.Status == metav1.ConditionFalse:
-		return failed("it does not pass its checks: " + health.Message + "; " + compute.MessageResumed)
+		return failed("it does not pass its checks: "+health.Message+"; "+compute.MessageResumed, fault.PortsPatience)
 	case ports != nil && ports.Status == metav1.ConditionFalse:
-		return failed(ports.Message)
+		return failed(ports.Message, fault.PortsPatience)
 	case health != nil && health.Status != metav1.ConditionTrue:
-		return awaitingChecks(health.Message + "; " + compute.MessageResumed)
+		return failed("it does not pass its checks yet: "+health.Message+"; "+compute.MessageResumed, fault.Patience)
 	case ports == nil && len(compute.ExpectedPorts(cc)) > 0:
 		return Progress{Step: "Waiting for the old guest's ports"}
 	}

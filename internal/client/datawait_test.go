@@ -143,3 +143,12 @@ func TestThrottledPollTimesOut(t *testing.T) {
 	_, err = c.FollowGuest(ctx, DeclaredGuest{Deployment: d}, &DataOptions{Contracts: c}, nil)
 	require.ErrorContains(t, err, "timed out")
 }
+
+// A guest that has rebooted never passes its check, so the check stays pending.
+func TestAbortStopsWaitingForAPendingCheck(t *testing.T) {
+	cc := MovingPair().Current
+	cc.Spec.Checks = []v1alpha1.Check{{TCPSocket: &v1alpha1.TCPSocketCheck{Port: 80}}}
+	progress := ResumeOf(cc)
+	require.True(t, progress.Blocked)
+	require.Contains(t, progress.Obstacle, "does not run again")
+}

@@ -119,6 +119,8 @@ func (s step) readyToMove(r *result) bool {
 		r.withheld, r.move = true, blockedMove(s.Deployment.withheldMessage(s.name))
 	case s.readyToRollBack(old):
 		return true
+	case s.hasDoubtfulData(old):
+		r.move = s.blockedByFailedGuest()
 	case s.powerForMove(old) == powerBlocks:
 		r.move = s.blockedByStop(old)
 	case s.powerForMove(old) == powerChanges:

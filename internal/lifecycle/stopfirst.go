@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"fmt"
 	"net"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -95,4 +96,16 @@ func (s step) describeSuccessor(r *result) {
 	default:
 		r.move = moveAt(v1alpha1.ReasonStarting, ended+"waiting for the user data of the new guest"+dataProblem(next, v1alpha1.ConditionConfigured))
 	}
+}
+
+// hasDoubtfulData reports whether the user data of a guest has failed after its predecessor had ended first. Its script can have
+// damaged the data, but the guest can also have served since a repair, so only the user can choose. An evacuation does not wait.
+func (s step) hasDoubtfulData(cc *v1alpha1.ComputeContract) bool {
+	failed := compute.Reason(cc, v1alpha1.ConditionConfigured) == v1alpha1.ReasonUserDataFailed
+	return failed && s.data.Previous != nil && compute.Notice(cc) == nil && !s.needsRollback(cc)
+}
+
+func (s step) blockedByFailedGuest() *moveReport {
+	return blockedMove(fmt.Sprintf("the failed user data may have changed the data, so choose the backup for the next guest: set data.from to %.8s, "+
+		"which has the last state of the guest that worked, or to a later backup; alternatively, run %s", s.data.Previous.Backup, s.command("move", "--abort")))
 }

@@ -106,3 +106,25 @@ func TestAbortRequiresForceToLoseWritesOrToServeTwice(t *testing.T) {
 		require.Contains(t, w.String(), "guests: Active, ", name)
 	}
 }
+
+// The failed guest is not fenced, so its data may be damaged, or may have everything that it has served since a repair.
+func TestEditAfterAFailedStopFirstMoveWaitsForAChoiceOfData(t *testing.T) {
+	w, old, next := blockedByFullHost(t)
+	w.fenceForStopFirst(old, next)
+	old.Status.Data.Verified = true
+	w.settle()
+	old.Status.Phase = v1alpha1.ComputeReleased
+	w.settle()
+	w.place(next, hostA)
+	w.claim(next)
+	w.configure(next, metav1.ConditionFalse)
+	w.set(next, v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed)
+
+	w.edit("corrected")
+	w.expect("guests: deleted, Active; move: MoveBlocked")
+	good := old.Status.Data.FinalBackup
+	w.expectCondition(v1alpha1.ConditionMoving, metav1.ConditionFalse, v1alpha1.ReasonMoveBlocked, "set data.from to "+good)
+	w.contract().Data.From, next.Status.Data.PendingFrom = good, good
+	w.agree()
+	w.expect("guests: deleted, Active, Standby; move: WaitingForHost")
+}

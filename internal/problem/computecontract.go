@@ -59,7 +59,7 @@ func (s Subject) blockedRelease(cc *v1alpha1.ComputeContract) *Problem {
 	case compute.Suspended(cc):
 		p.Remedy = "Ask the host to resume the guest"
 	case compute.Stopped(cc) && !compute.StartsForBackup(cc) && compute.StopBackup(cc) == "":
-		p.Remedy = "Remove any cause, and run `kubectl infra backup " + s.Object + "`, which starts the guest for that backup"
+		p.Remedy = "Run `kubectl infra backup " + s.Object + "`, which starts the guest and retries that backup for ten minutes. You can log in meanwhile to remove the cause"
 	}
 	p.Remedy += ". To give up the changes since the last backup, end the guest with --skip-backup"
 	p.skipsBackup = true

@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/backup/transfer"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
@@ -121,4 +122,21 @@ func TestAStopReportsAnAgentThatEndsNoPrograms(t *testing.T) {
 	w.fail("a", "CheckRestart", client.ErrAgentTooOld)
 	w.change("a", power(v1alpha1.PowerStopped), condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonBackingUp))
 	w.want("a", backedUp, v1alpha1.ReasonAgentTooOld, "when they exit")
+}
+
+func TestStopWithoutItsBackupStaysAFailure(t *testing.T) {
+	stopped := func(c *v1alpha1.ComputeContract) { c.Status.Attempt.StopOutcome = v1alpha1.StopNotBackedUp }
+	w := newWorld(t)
+	w.serve("a", "rows")
+	w.fail("a", "Backup", transfer.ErrHookFailed)
+	w.change("a", power(v1alpha1.PowerStopped), condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonBackingUp))
+	w.wait(compute.FinalBackupTimeout)
+	w.change("a", stop, stopped)
+	w.wait(3 * time.Hour)
+	w.want("a", backedUp, v1alpha1.ReasonHookFailed)
+
+	silent := newWorld(t)
+	silent.serve("a", "rows")
+	silent.change("a", unreachable, power(v1alpha1.PowerStopped), stop, stopped)
+	silent.want("a", backedUp, v1alpha1.ReasonBackupFailed, "start the guest")
 }

@@ -180,6 +180,10 @@ func (p *pass) reportAge() {
 	}
 	switch reason := compute.Reason(p.c, v1alpha1.ConditionBackedUp); {
 	case compute.StopBackup(p.c) != "":
+	case stoppedByOwner(p.c) && p.c.Status.Attempt.StopOutcome == v1alpha1.StopNotBackedUp && compute.OwnsData(p.c):
+		if reason == v1alpha1.ReasonBackedUp { // Any other reason explains the outcome.
+			p.set(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonBackupFailed, "the guest was stopped without a backup, so "+p.notBackedUp()+"; start the guest")
+		}
 	case stoppedByOwner(p.c):
 		if p.c.Spec.DataRole == v1alpha1.DataActive && compute.OwnsData(p.c) && untilBackup(p.c, p.memory, now) == 0 {
 			p.set(v1alpha1.ConditionBackedUp, metav1.ConditionUnknown, v1alpha1.ReasonStopped, p.notBackedUp()+" until the guest starts")
