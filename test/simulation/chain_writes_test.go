@@ -130,13 +130,14 @@ func (c *chain) mayLoseWrites(g *disk) bool {
 func (g *disk) shutDown() {
 	c := g.center
 	for name, d := range c.volume.disks {
-		if d == g && g.serves() {
-			c.note("%s shuts itself down", g)
-			c.writeRow(g)
-			c.volume.Change(name, func(s *hostingv1.GuestStatus) { s.Phase = hostingv1.GuestEnded })
-			g.stopped, g.unseen = true, g.escaped
-			c.hosting.enqueue(hosting.Key{Workspace: workspace, Name: g.ref.Name})
+		if d != g || !g.serves() {
+			continue
 		}
+		c.note("%s shuts itself down", g)
+		c.writeRow(g)
+		c.volume.Change(name, func(s *hostingv1.GuestStatus) { s.Phase = hostingv1.GuestEnded })
+		g.stopped, g.unseen = true, g.escaped
+		c.hosting.enqueue(hosting.Key{Workspace: workspace, Name: g.ref.Name})
 	}
 }
 

@@ -128,7 +128,7 @@ func (p *Plan) Notes(now time.Time, hostOf func(recovery.Rental) string) (notes 
 	for _, step := range p.Steps {
 		wasPublic := func(item recoverplan.Item) bool { return item.Name == step.Name && item.Manifest.Spec.Record != nil }
 		if step.Action == recoverplan.CreateInfra && slices.ContainsFunc(p.Items, wasPublic) {
-			notes = append(notes, fmt.Sprintf("%s returns as a private Infra, because this installation finds no record of it. To publish it again, set spec.private to false.", step.Name))
+			notes = append(notes, step.Name+" returns as a private Infra, because this installation finds no record of it. To publish it again, set spec.private to false.")
 		}
 	}
 	for _, r := range p.Lost {

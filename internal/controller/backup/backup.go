@@ -180,20 +180,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		Shutdown: p.mayEndPrograms(ctx), MaxSpool: p.spoolLimit(),
 		Progress: p.progress(ctx, v1alpha1.OperationBackup),
 	}
-	var dropped []string
-	options.Required, dropped = p.requiredPaths()
-	if result, err = guest.Backup(ctx, w, options); err != nil {
-		if errors.Is(err, transfer.ErrRestarting) {
-			return s, result, p.awaitRestart(err)
-		}
-		if errors.Is(err, repository.ErrFull) {
-			p.memory.maintenanceOwed, p.memory.full = true, true
-		}
-		if errors.Is(err, transfer.ErrPathMissing) && len(dropped) > 0 {
-			// The guest's message assumes that the missing path was in the last backup.
-			err = fmt.Errorf("%w: the guest does not have all of %.200s, and a backup would drop %.200q, which the newest one contains; create the path in the guest, or correct data.paths",
-				transfer.ErrPathMissing, strings.Join(spec.Paths, ", "), strings.Join(dropped, ", "))
-		}
+	if result, err = p.copyData(ctx, guest, w, options); err != nil {
 		return s, result, err
 	}
 	s = repository.Snapshot{
@@ -239,6 +226,24 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	p.reportBackup(s, result)
 	p.reportOldAgent(ctx)
 	return s, result, nil
+}
+
+// copyData sends the guest's files to a Writer. It fails if the guest lacks a required path.
+func (p *pass) copyData(ctx context.Context, guest Guest, w *repository.Writer, options transfer.BackupOptions) (transfer.BackupResult, error) {
+	var dropped []string
+	options.Required, dropped = p.requiredPaths()
+	result, err := guest.Backup(ctx, w, options)
+	switch {
+	case errors.Is(err, transfer.ErrRestarting):
+		err = p.awaitRestart(err)
+	case errors.Is(err, repository.ErrFull):
+		p.memory.maintenanceOwed, p.memory.full = true, true
+	case errors.Is(err, transfer.ErrPathMissing) && len(dropped) > 0:
+		// The guest's message assumes that the missing path was in the last backup.
+		err = fmt.Errorf("%w: the guest does not have all of %.200s, and a backup would drop %.200q, which the newest one contains; create the path in the guest, or correct data.paths",
+			transfer.ErrPathMissing, strings.Join(options.Paths, ", "), strings.Join(dropped, ", "))
+	}
+	return result, err
 }
 
 // mayEndPrograms reports whether a backup precedes a stop, and the guest could continue safely if that stop is canceled.

@@ -56,7 +56,7 @@ func (p *pass) useStopBackup(ctx context.Context) error {
 		return repository.ErrSuperseded
 	}
 	p.data().FinalBackup, p.data().FenceID = id, compute.FenceOfStop
-	return nil
+	return nil //nolint:nilerr // a release goes on during an outage
 }
 
 // continueStopped ends the move of a guest that stays off. If the new guest has claimed the repository, this guest claims it

@@ -34,6 +34,14 @@ func (d *decider) withBackupStart(want v1alpha1.AwardPower) v1alpha1.AwardPower 
 	return want
 }
 
+// awaitedPower returns the request to which the condition PowerApplied refers.
+func (d *decider) awaitedPower() v1alpha1.AwardPower {
+	if d.a.BackupStart != nil {
+		return powerOf(d.a)
+	}
+	return d.Contract.Spec.Power()
+}
+
 // runForBackup returns a request that starts the guest, whether it has powered itself off or was stopped.
 func (d *decider) runForBackup() v1alpha1.AwardPower {
 	d.requeueBy(d.backupStartEnd())

@@ -101,10 +101,7 @@ func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
 // reportPowerApplied sets the PowerApplied condition. The argument is nil if there is no receipt in
 // the state "held".
 func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
-	want, last := d.Contract.Spec.Power(), condition(d.status.Conditions, v1alpha1.ConditionPowerApplied)
-	if d.a.BackupStart != nil {
-		want = powerOf(d.a)
-	}
+	want, last := d.awaitedPower(), condition(d.status.Conditions, v1alpha1.ConditionPowerApplied)
 	required := compute.RequiredPower(d.Contract) != (v1alpha1.AwardPower{})
 	if last == nil && !required && !showsOtherPower(receipt, want) {
 		return
@@ -126,7 +123,7 @@ func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 		set(metav1.ConditionTrue, v1alpha1.ReasonPowerApplied, "the guest may have lost its most recent writes; the host reports"+reasonOf(receipt.Stop.Reason))
 	case applied:
 		set(metav1.ConditionTrue, v1alpha1.ReasonPowerApplied, "")
-	case d.PowerSupported == nil && last != nil && last.Reason == v1alpha1.ReasonPowerUnsupported, !ptr.Deref(d.PowerSupported, true):
+	case !ptr.Deref(d.PowerSupported, last == nil || last.Reason != v1alpha1.ReasonPowerUnsupported):
 		set(metav1.ConditionFalse, v1alpha1.ReasonPowerUnsupported,
 			"the bidder ignores powerState, restartToken and onPowerOff, so a power-off deletes the disk; ask the host to upgrade")
 	case d.a.StopDeferred:
