@@ -48,7 +48,7 @@ func (s step) currentLossReason() string {
 // lacksFinalBackup reports whether a departing guest has writes that its owner wants, but that no
 // backup contains. A rollback discards the writes on purpose.
 func lacksFinalBackup(cc *v1alpha1.ComputeContract) bool {
-	rolledBack := compute.Role(cc) == v1alpha1.DataFenced && compute.Data(cc).PendingFrom != ""
+	rolledBack := cc.Spec.Release && compute.Role(cc) == v1alpha1.DataFenced && compute.Data(cc).PendingFrom != ""
 	return finalBackupFailure(cc) != "" && !rolledBack
 }
 
