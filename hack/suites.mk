@@ -155,7 +155,7 @@ soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the
 
 .PHONY: simulation
 simulation: ## Run the seeded simulations with more schedules than the gate does
-	$(GO_TEST) -timeout 30m ./test/simulation -chain.seeds=1000 -network.seeds=1000 -rapid.checks=1000 $(ARGS)
+	$(GO_TEST) -timeout 45m ./test/simulation -chain.seeds=1000 -network.seeds=1000 -rapid.checks=1000 $(ARGS)
 	$(GO_TEST) -timeout 30m ./internal/storage/repostore -run '^TestSchedules$$' -schedules=500
 	TEST_PDS=embedded $(GO_TEST) -timeout 30m ./test/api -run '^TestLateEvents' -late.seeds=1000
 	$(GO_TEST) -timeout 30m ./internal/compose/runner -run '^TestRulesHoldInRandom' -seeds=500

@@ -49,6 +49,7 @@ func (s *site) launchBackups() {
 // dataChanged is the backup controller's event handler. It does not cancel running tasks, so each
 // task runs as if its event were late.
 func (s *site) dataChanged(c *contract) {
+	s.noteUndeclared(c)
 	if c.Spec.Data == nil && c.Status.Data == nil {
 		return
 	}

@@ -368,7 +368,8 @@ func followMessages(c *chain) {
 			_ = s.editData("removes data.from", func(c *v1alpha1.Contract) { c.Data.From = "" })
 		case strings.Contains(conditionOf(v.Status.Conditions, v1alpha1.ConditionMoving).Message, " --force`"):
 			s.steer(v1alpha1.AnnotationForceMove)
-		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonMoveFailed && len(v.Status.Data) > 0 && v.Status.Data[0].Previous != nil && len(v.Status.Replacements) == 0:
+		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonMoveFailed && len(v.Status.Data) > 0 && v.Status.Data[0].Previous != nil && len(v.Status.Replacements) == 0,
+			strings.Contains(conditionOf(v.Status.Conditions, v1alpha1.ConditionMoving).Message, "set data.from"):
 			_ = s.editData("returns to the previous guest", func(spec *v1alpha1.Contract) {
 				spec.Data.From, spec.Data.RestoreToken = v.Status.Data[0].Previous.Backup, strconv.Itoa(c.tick())
 			})
@@ -377,10 +378,10 @@ func followMessages(c *chain) {
 			s.abortMove()
 		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonAborting && v.Status.States[0].State == v1alpha1.GuestMoveBlocked:
 			s.abortMove()
-		case reason(v1alpha1.ConditionGuestStopped) == v1alpha1.ReasonPoweredOff:
+		case reason(v1alpha1.ConditionGuestStopped) == v1alpha1.ReasonPoweredOff && !s.staysSilent(old):
 			_ = s.setPower(dataInfra, v1alpha1.PowerRunning, strconv.Itoa(c.tick()))
 		case declared.State != v1alpha1.ContractRequested || s.mount.Observer:
-		case reason(v1alpha1.ConditionBackedUp) == v1alpha1.ReasonSuperseded, s.lacksFailover(v),
+		case reason(v1alpha1.ConditionBackedUp) == v1alpha1.ReasonSuperseded, s.lacksFailover(v), s.staysSilent(old),
 			slices.Contains([]string{"Over", "Failed", "Changed"}, reason("Stalled")), reason("Stalled") == v1alpha1.ReasonUserDataFailed:
 			if s.setState(dataInfra, "a", v1alpha1.ContractStaged) == nil {
 				c.settle(time.Minute)

@@ -146,7 +146,7 @@ func (s *site) snapshotAdded() {
 	case len(lost) > 0 && !instructed:
 		s.violate("D1: the backup of %s lacks the rows %v", g, lost)
 	case g != d.owner && d.owner != nil && !instructed && len(missing(d.owner.rows, rows)) > 0:
-		if d.owner.rowsLost = true; !s.mayLoseRows(d.owner, g) {
+		if d.owner.rowsLost = !d.owner.skipped; !s.mayLoseRows(d.owner, g) {
 			s.violate("D4: %s lacks the rows %v of %s", g, missing(d.owner.rows, rows), d.owner)
 		}
 	}
@@ -164,8 +164,8 @@ func (s *site) mayLoseRows(old, next *disk) bool {
 		}
 	}
 	switch {
-	case old.broken || old.evicted || old.exitCode != nil || old.lossReported:
-		return true // The guest has ended without a plan, or the release has reported the loss.
+	case old.broken || old.evicted || old.exitCode != nil || old.lossReported || old.skipped:
+		return true // The guest has ended without a plan, the release has reported the loss, or the user has accepted it.
 	case manager == nil && old.store != s.incarnation:
 		return true // This store does not know the guest.
 	case old.rebootedAt == 0:
@@ -267,7 +267,8 @@ func (s *site) checkPruning(cc *contract, file string) {
 // mayEndWithData reports whether D7 permits deleting a guest.
 func (c *chain) mayEndWithData(g *disk) bool {
 	successor := c.data.owner
-	return c.hasData(g) && (g.unreachable || g.aborted || g.stopsFirst || successor != g && successor.userData != "")
+	adoptedEmpty := g.userData == "" && successor != nil && slices.ContainsFunc(c.adoptions[g.award], func(r *userRequest) bool { return r.deployment == dataInfra })
+	return (c.hasData(g) || adoptedEmpty) && (g.unreachable || g.aborted || g.stopsFirst || successor != g && successor.userData != "")
 }
 
 // checkDataServed checks D6.

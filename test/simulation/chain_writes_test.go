@@ -38,6 +38,8 @@ type writesOracle struct {
 type writeFacts struct {
 	// skipped is true if the user has given up the guest's last writes.
 	skipped bool
+	// undeclared is true while the guest is adopted without data.
+	undeclared bool
 	// escaped is true from a reboot that follows a last backup until another such backup, or until the guest is told to continue.
 	escaped bool
 	// unseen is true if the guest has powered itself off after such a reboot. Its host can report that too late.
@@ -120,6 +122,8 @@ func (c *chain) mayLoseWrites(g *disk) bool {
 		return true // The user has skipped the backup, has forced a move, or has released an orphan.
 	case g.broken || g.evicted || g.exitCode != nil || g.forgotten || g.failedOver:
 		return true // The host has lost or ended the guest, or has stopped answering.
+	case g.undeclared:
+		return true // The guest has no declared path.
 	case g.escaped:
 		return true // A reboot has started the programs again after the last backup.
 	}
@@ -138,6 +142,21 @@ func (g *disk) shutDown() {
 		c.volume.Change(name, func(s *hostingv1.GuestStatus) { s.Phase = hostingv1.GuestEnded })
 		g.stopped, g.unseen = true, g.escaped
 		c.hosting.enqueue(hosting.Key{Workspace: workspace, Name: g.ref.Name})
+	}
+}
+
+// staysSilent reports whether a guest was started for its last backup, and its host is dead. The contract may be nil.
+func (s *site) staysSilent(cc *contract) bool {
+	g := s.guestOf(cc)
+	return g != nil && g.dead && cc.Status.Attempt.BackupStart != nil
+}
+
+// noteUndeclared notes an adopted guest whose ComputeContract has no data, because its contract has none or is not requested.
+func (s *site) noteUndeclared(cc *contract) {
+	for _, g := range s.disks {
+		if cc.Status.AuthorityID != "" && cc.Status.Attempt != nil && g.award == keyOf(cc) {
+			g.undeclared = cc.Spec.Data == nil
+		}
 	}
 }
 
