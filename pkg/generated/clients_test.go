@@ -106,6 +106,7 @@ func TestListsHaveMergeRules(t *testing.T) {
 		"ContractData.exclude":                    "atomic",
 		"GuestDataStatus.missingPaths":            "atomic",
 		"GuestDataStatus.listeningPorts":          "atomic",
+		"GuestDataStatus.unsavedMounts":           "atomic",
 		"GuestDataStatus.takenPorts":              "atomic",
 		"PreviousGuest.bidderDids":                "atomic",
 		"PreviousGuest.sshAuthorizedKeys":         "atomic",

@@ -369,7 +369,7 @@ func followMessages(c *chain) {
 		case strings.Contains(conditionOf(v.Status.Conditions, v1alpha1.ConditionMoving).Message, " --force`"):
 			s.steer(v1alpha1.AnnotationForceMove)
 		case reason(v1alpha1.ConditionMoving) == v1alpha1.ReasonMoveFailed && len(v.Status.Data) > 0 && v.Status.Data[0].Previous != nil && len(v.Status.Replacements) == 0,
-			strings.Contains(conditionOf(v.Status.Conditions, v1alpha1.ConditionMoving).Message, "set data.from"):
+			strings.Contains(conditionOf(v.Status.Conditions, v1alpha1.ConditionMoving).Message, "choose the backup for the next guest"):
 			_ = s.editData("returns to the previous guest", func(spec *v1alpha1.Contract) {
 				spec.Data.From, spec.Data.RestoreToken = v.Status.Data[0].Previous.Backup, strconv.Itoa(c.tick())
 			})
