@@ -83,7 +83,10 @@ func confirmHandover(ctx context.Context, o *client.DataOptions, p *client.Guest
 	if o.Force || compute.Notice(p.Current) != nil {
 		return confirmReplacement(ctx, o, p, format, args...)
 	}
-	if names, _ := nameUnsavedMounts(ctx, o.Contracts, p.Deployment, []string{p.Contract}); names != "" {
+	switch names, err := nameUnsavedMounts(ctx, o.Contracts, p.Deployment, []string{p.Contract}); {
+	case err != nil:
+		o.Warn("the guest of " + p.Deployment.Name + " has not listed its mounts, so the move waits until it shows that all of them are backed up")
+	case names != "":
 		return fmt.Errorf("nothing was changed, because %s would lose the files in %s, which are not backed up: "+
 			"add their directories to data.paths with `kubectl edit infra %[1]s`, or deploy the project without these mounts", p.Deployment.Name, names)
 	}
