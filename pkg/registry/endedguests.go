@@ -113,13 +113,21 @@ func (r REST) DeleteCollection(ctx context.Context, validate rest.ValidateObject
 	return r.Store.DeleteCollection(repostore.ForDeletion(ctx), beforeDeadline(ctx, d.validate), o, list)
 }
 
-// beforeDeadline stops the deletion of a collection between two objects when the request has used nine
-// tenths of its time. The error has Retry-After, so client-go repeats the request up to ten times.
+// beforeDeadline stops the deletion of a collection between two objects when the request has less than a tenth of its time
+// left, or less than twice what the slowest object has taken. The error has Retry-After, so client-go repeats the request up to ten times.
 func beforeDeadline(ctx context.Context, next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
 	deadline, limited := ctx.Deadline()
-	deadline = deadline.Add(-time.Until(deadline) / 10)
+	var mu sync.Mutex // guards reserve and previous
+	reserve, previous := time.Until(deadline)/10, time.Time{}
 	return func(ctx context.Context, obj runtime.Object) error {
-		if limited && time.Now().After(deadline) {
+		mu.Lock()
+		if !previous.IsZero() {
+			reserve = max(reserve, 2*time.Since(previous))
+		}
+		previous = time.Now()
+		isLate := limited && time.Until(deadline) < reserve
+		mu.Unlock()
+		if isLate {
 			return apierrors.NewTimeoutError("the request had only enough time to delete a part of the collection: repeat it to delete the rest", 1)
 		}
 		return next(ctx, obj)

@@ -49,20 +49,13 @@ func TestLongListsAreRefusedBeforeTheyAreProcessed(t *testing.T) {
 func TestDeletingACollectionSaysWhenItRunsOutOfTime(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
-	// The first deletion takes nine tenths of the request's time. If a busy machine needs more than the rest, the
-	// request itself times out, and the next attempt gets more time.
-	var a response
-	for attempt, timeout := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 8 * time.Second} {
-		for i := range 3 {
-			e.create(t, newInfra(fmt.Sprintf("web%d-%d", attempt, i), "mine"))
-		}
-		e.proxy.Set(testproxy.Fault{Kind: testproxy.Slow, Delay: timeout * 9 / 10}, "com.atproto.repo.deleteRecord")
-		a = e.do(t, request{method: http.MethodDelete, path: infras + "?timeout=" + timeout.String()})
-		e.proxy.Clear()
-		if strings.Contains(a.failure.Message, "repeat it") {
-			break
-		}
+	for i := range 3 {
+		e.create(t, newInfra(fmt.Sprint("web", i), "mine"))
 	}
+	// One deletion takes more than a third of the request's time, so the server does not risk another.
+	e.proxy.Set(testproxy.Fault{Kind: testproxy.Slow, Delay: 5 * time.Second}, "com.atproto.repo.deleteRecord")
+	a := e.do(t, request{method: http.MethodDelete, path: infras + "?timeout=14s"})
+	e.proxy.Clear()
 	require.Equal(t, http.StatusGatewayTimeout, a.status)
 	require.Contains(t, a.failure.Message, "repeat it to delete the rest")
 	require.Equal(t, "1", a.header.Get("Retry-After"))
