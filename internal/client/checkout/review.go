@@ -104,7 +104,7 @@ func (c *Checkout) protectedFiles(ctx context.Context, d project.Deletion, canKe
 	}
 	var protected string
 	switch {
-	case ignored.Rebuilt:
+	case ignored.Rebuilt && !d.Shrinks: // A few uploads from local tests are no new build of a site's uploads.
 		return "", nil
 	case len(ignored.Names) > 0:
 		protected = fmt.Sprintf("files of %s that Git ignores: %s", name, project.Examples(ignored.Names, len(ignored.Names)))

@@ -325,6 +325,16 @@ func TestEmptyDirectoryDeletesNothingFromALargeMount(t *testing.T) {
 	p.requireMounted("site", "photos")
 }
 
+func TestLocalTestsDeleteNoUploadsOfAMovedProject(t *testing.T) {
+	t.Parallel()
+	p := newPipeline(t)
+	p.checkOut(withServices(servesSite, "", ".gitignore", "/site", "site/uploads", photo()+photo()+photo()+photo()+photo()+photo()))
+	p.requireDeployed(checkout.Instructions{})
+	p.checkOut(withServices(servesSite, "", ".gitignore", "/site", "site/test.jpg", photo()))
+	p.requireDeployed(checkout.Instructions{})
+	p.requireMounted("site", "uploads", "test.jpg")
+}
+
 func TestRebuildDeletesNothingFromAMountThatTheGuestHasWritten(t *testing.T) {
 	inBothSizes(t, func(p *pipeline, ballast string, large bool) {
 		p.checkOut(withServices(servesSite, "", ".gitignore", "/site", "site/app-1.js", ballast))

@@ -88,13 +88,17 @@ func newPlan(t *project.Target, index []copiedFile, listed []filetree.File, spoo
 
 func (p *plan) planUnlisted(t *project.Target, index []copiedFile, listed map[string]*copiedFile, deletes bool) (unlisted []copiedFile) {
 	var lacking []string
+	var lackingBytes, listedBytes int64
+	for _, e := range listed {
+		listedBytes += e.Size
+	}
 	for i := range index {
 		e := index[i]
 		if listed[e.Path] == nil && t.IsInRepository(e.Path) { // It must go even if the mount keeps its other files.
 			e.Action = deleteFile
 			p.Changed++
 		} else if losesFile(&e, listed[e.Path]) {
-			lacking = append(lacking, e.Path)
+			lacking, lackingBytes = append(lacking, e.Path), lackingBytes+e.Size
 		}
 		if listed[e.Path] != nil {
 			continue
@@ -105,6 +109,7 @@ func (p *plan) planUnlisted(t *project.Target, index []copiedFile, listed map[st
 		unlisted = append(unlisted, e)
 	}
 	p.Lacking = project.NewDeletion(t.Path, lacking)
+	p.Lacking.Shrinks = lackingBytes > 2*listedBytes
 	return unlisted
 }
 

@@ -12,6 +12,8 @@ type Deletion struct {
 	// Names are relative to the mount, and need not be valid UTF-8. A very long list has fewer than Count.
 	Names [][]byte `json:"names"`
 	Count int      `json:"count"`
+	// Shrinks is true if the files of a large mount have more than twice as many bytes as the whole copy.
+	Shrinks bool `json:"shrinks,omitempty"`
 }
 
 // NewDeletion counts some files of a mount, and lists as many of them as an answer can carry.
