@@ -11,9 +11,8 @@ func RequiredCapabilities() []string {
 	return []string{"prepare", "exclude", "ports", "update", "shutdown", "dot-keys", "prepare-secrets"}
 }
 
-// Capabilities returns the words that this release prints. The word "reboot" means that the option Shutdown of a backup also
-// works without a fence, and that a guest which must continue afterwards only reboots. A program that prints "restart"
-// instead would run the user data again.
+// Capabilities returns the words that this release prints, and that the program for a guest's data must print. The word "reboot"
+// means that a guest which must continue after a backup has ended its programs only reboots, and runs no user data.
 func Capabilities() []string { return slices.Concat(RequiredCapabilities(), []string{"reboot"}) }
 
 // SecretsVariable is the environment variable that names the directory with the Secret for data.prepare.

@@ -278,8 +278,6 @@ func (*guestSession) Ports(context.Context) (guest.Ports, error) { return guest.
 
 func (*guestSession) UnsavedMounts(context.Context, []string) ([]string, error) { return nil, nil }
 
-func (*guestSession) CheckRestart(context.Context) error { return nil }
-
 func (*guestSession) Architecture(context.Context) (string, error) {
 	return v1alpha1.ArchitectureAMD64, nil
 }

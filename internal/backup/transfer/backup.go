@@ -30,7 +30,7 @@ type BackupOptions struct {
 	// Paths are the declared paths.
 	Paths []string
 	// Exclude has up to 32 absolute patterns for path.Match. The backup leaves out each matching entry
-	// below a declared path, with all that it contains. An agent that predates this option ignores it.
+	// below a declared path, with all that it contains.
 	Exclude []string
 	// Required lists the paths of the previous backup. If such a path is still declared and the guest
 	// lacks it, the backup fails with ErrPathMissing.
@@ -40,7 +40,7 @@ type BackupOptions struct {
 	// MaxPause limits how long the guest's processes are stopped. If it is zero, they keep running.
 	MaxPause time.Duration
 	// MaxSpool limits the bytes that the guest copies to its own disk. It is nil if the host's free space is
-	// unknown. An agent that predates this option ignores it.
+	// unknown.
 	MaxSpool *int64
 	// Fence makes this a final backup. The guest runs its hook, sends most of the changes, ends its programs, fences
 	// itself and sends the rest. The guest can remain fenced after an error. A guest that is already

@@ -15,7 +15,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/backup/repository"
 	"socialweb.computer/infra-apiserver/internal/backup/storage"
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
-	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -177,7 +176,7 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 	defer p.closeWriter(ctx, w)
 	options := transfer.BackupOptions{
 		Paths: spec.Paths, Exclude: spec.Exclude, MaxSize: spec.SizeLimit(), MaxPause: spec.MaxPause(), Fence: kind == repository.Final,
-		Shutdown: p.mayEndPrograms(ctx), MaxSpool: p.spoolLimit(),
+		Shutdown: stopping(p.c), MaxSpool: p.spoolLimit(),
 		Progress: p.progress(ctx, v1alpha1.OperationBackup),
 	}
 	if result, err = p.copyData(ctx, guest, w, options); err != nil {
@@ -224,7 +223,6 @@ func (p *pass) transfer(ctx context.Context, kind repository.Kind, generation in
 		p.checkFrom(ctx)
 	}
 	p.reportBackup(s, result)
-	p.reportOldAgent(ctx)
 	return s, result, nil
 }
 
@@ -244,21 +242,6 @@ func (p *pass) copyData(ctx context.Context, guest Guest, w *repository.Writer, 
 			transfer.ErrPathMissing, strings.Join(options.Paths, ", "), strings.Join(dropped, ", "))
 	}
 	return result, err
-}
-
-// mayEndPrograms reports whether a backup precedes a stop, and the guest could continue safely if that stop is canceled.
-func (p *pass) mayEndPrograms(ctx context.Context) bool {
-	return stopping(p.c) && !errors.Is(p.guest.CheckRestart(ctx), client.ErrAgentTooOld)
-}
-
-// reportOldAgent reports that the agent has not ended the guest's programs before a good backup, because it is too old.
-func (p *pass) reportOldAgent(ctx context.Context) {
-	if !stopping(p.c) || compute.Reason(p.c, v1alpha1.ConditionBackedUp) != v1alpha1.ReasonBackedUp {
-		return
-	}
-	if err := p.guest.CheckRestart(ctx); errors.Is(err, client.ErrAgentTooOld) {
-		p.set(v1alpha1.ConditionBackedUp, metav1.ConditionTrue, v1alpha1.ReasonAgentTooOld, "only the disk has what the programs save when they exit: "+err.Error())
-	}
 }
 
 // requiredPaths returns the paths without which a backup fails, and the paths of the newest backup that

@@ -214,9 +214,8 @@ var completedReasons = []string{
 func untilBackup(c *v1alpha1.ComputeContract, m *memory, now time.Time) time.Duration {
 	last := compute.LastBackup(c)
 	reason := compute.Reason(c, v1alpha1.ConditionBackedUp)
-	onlyWarns := reason == v1alpha1.ReasonAgentTooOld && compute.DataFailure(c.Status.Conditions, v1alpha1.ConditionBackedUp) == nil
 	stillUnreadable := reason == fault.ReasonBackupUnreadable && backupsUnreadable(c, now)
-	completed := onlyWarns || stillUnreadable || slices.Contains(completedReasons, reason)
+	completed := stillUnreadable || slices.Contains(completedReasons, reason)
 	if last.IsZero() || m.repairOwed || !completed {
 		return 0
 	}

@@ -72,8 +72,6 @@ type Guest interface {
 	Ports(ctx context.Context) (guest.Ports, error)
 	// UnsavedMounts returns the paths that a Compose project mounts, and that have files outside the given paths.
 	UnsavedMounts(ctx context.Context, paths []string) ([]string, error)
-	// CheckRestart returns client.ErrAgentTooOld unless a backup can end the guest's programs, and the guest can continue safely afterwards.
-	CheckRestart(ctx context.Context) error
 	Backup(ctx context.Context, store transfer.Store, o transfer.BackupOptions) (transfer.BackupResult, error)
 	Restore(ctx context.Context, source transfer.Source, o transfer.RestoreOptions) (transfer.RestoreResult, error)
 	Fence(ctx context.Context, paths []string) (string, error)

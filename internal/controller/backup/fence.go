@@ -35,11 +35,6 @@ func (p *pass) fence(ctx context.Context) error {
 	}
 	p.data().FinalBackupFailed = false
 	isSuccessor := p.isSuccessor()
-	if !isSuccessor && !compute.MayBeFenced(p.c) && !compute.Stopped(p.c) {
-		if err := p.requireRestart(ctx); err != nil {
-			return err
-		}
-	}
 	err := p.ensureFinalBackup(ctx)
 	if !isFailure(err) || ctx.Err() != nil {
 		return err

@@ -143,9 +143,6 @@ func (g *sshGuest) Architecture(ctx context.Context) (string, error) {
 	return g.conn.Architecture(ctx)
 }
 
-// CheckRestart implements Guest.
-func (g *sshGuest) CheckRestart(ctx context.Context) error { return g.conn.CheckRestart(ctx) }
-
 // Close implements Guest.
 func (g *sshGuest) Close() error {
 	_ = g.Session.Close() // closing the connection also ends the stream

@@ -44,12 +44,3 @@ func (p *pass) continueAfterStop(ctx context.Context) error {
 	}
 	return p.unfence(ctx)
 }
-
-// requireRestart keeps a move from ending the programs of a guest that could not continue safely after an abort.
-func (p *pass) requireRestart(ctx context.Context) error {
-	g, err := p.login(ctx)
-	if err != nil {
-		return err
-	}
-	return g.CheckRestart(ctx)
-}

@@ -8,7 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/backup/transfer"
-	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/testutil/teststorage"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -100,28 +99,6 @@ func TestStartCancelsAStopWhileTheStorageIsDown(t *testing.T) {
 	w.change("a", power(v1alpha1.PowerRunning), condition(v1alpha1.ConditionPowerApplied, metav1.ConditionTrue, v1alpha1.ReasonPowerApplied))
 	w.wait(restartInterval)
 	w.equal("runs, restarts", []any{a.Running(), a.Restarts}, []any{true, 1})
-}
-
-func TestAMoveEndsNoProgramsThatAnAbortCouldNotStart(t *testing.T) {
-	w := newWorld(t)
-	a := w.serve("a", "first")
-	a.Unmanaged = true
-	w.fail("a", "CheckRestart", client.ErrAgentTooOld)
-	w.change("a", role(v1alpha1.DataFenced))
-	w.want("a", backedUp, v1alpha1.ReasonAgentTooOld)
-	w.equal("runs", a.Running(), true)
-
-	w.fail("a", "CheckRestart", nil)
-	w.wait(time.Hour)
-	w.want("a", backedUp, v1alpha1.ReasonFenced)
-}
-
-func TestAStopReportsAnAgentThatEndsNoPrograms(t *testing.T) {
-	w := newWorld(t)
-	w.serve("a", "first")
-	w.fail("a", "CheckRestart", client.ErrAgentTooOld)
-	w.change("a", power(v1alpha1.PowerStopped), condition(v1alpha1.ConditionPowerApplied, metav1.ConditionFalse, v1alpha1.ReasonBackingUp))
-	w.want("a", backedUp, v1alpha1.ReasonAgentTooOld, "when they exit")
 }
 
 func TestStopWithoutItsBackupStaysAFailure(t *testing.T) {

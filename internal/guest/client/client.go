@@ -53,7 +53,7 @@ type Client struct {
 	calls sync.WaitGroup
 	agent string
 	// program caches the result of dataProgram.
-	program atomic.Pointer[program]
+	program atomic.Pointer[string]
 }
 
 // Dial connects and logs in. Unless the Config is invalid, an error wraps ErrUnreachable,

@@ -16,7 +16,7 @@ var ErrAgentTooOld = errors.New("guest's agent is too old")
 
 // Data starts `infra-guest data` in the guest, and returns the command's standard input and output.
 // If the guest's agent lacks a capability, Data uploads the program that Config.Agent names. If that is
-// impossible, Data fails with ErrAgentTooOld, unless the agent passes [Client.CheckAgent].
+// impossible, Data fails with ErrAgentTooOld.
 //
 // The stream ends when ctx is canceled. A read returns io.EOF only if the command has succeeded.
 // Otherwise the error wraps ErrRefused with the command's message, or ErrUnreachable.
@@ -25,7 +25,7 @@ func (c *Client) Data(ctx context.Context) (io.ReadWriteCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.open(ctx, "exec "+program.path+" data")
+	return c.open(ctx, "exec "+program+" data")
 }
 
 // stream is the standard input and output of a command. It works through pipes, so that Close

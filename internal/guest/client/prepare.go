@@ -37,11 +37,11 @@ func (c *Client) SendPreparationSecrets(ctx context.Context, secrets map[string]
 	if err != nil {
 		return err
 	}
-	p, err := c.dataProgram(ctx)
+	program, err := c.dataProgram(ctx)
 	if err != nil {
 		return err
 	}
-	return c.call(ctx, p.path+" data --prepare-secrets", in, io.Discard)
+	return c.call(ctx, program+" data --prepare-secrets", in, io.Discard)
 }
 
 // PreparationLogCommand returns a shell command that prints the log of a guest that is being prepared.
@@ -71,11 +71,11 @@ func lowestPorts(ports []int32, limit int) []int32 {
 
 // query runs the data command with a flag, and decodes its output.
 func (c *Client) query(ctx context.Context, flag string, in []byte, result any) error {
-	p, err := c.dataProgram(ctx)
+	program, err := c.dataProgram(ctx)
 	if err != nil {
 		return err
 	}
-	return c.queryProgram(ctx, p.path, flag, in, result)
+	return c.queryProgram(ctx, program, flag, in, result)
 }
 
 func (c *Client) queryProgram(ctx context.Context, path, flag string, in []byte, result any) error {

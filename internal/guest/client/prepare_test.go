@@ -37,20 +37,21 @@ func TestAgentPrintsWhatThePreviousReleaseRequires(t *testing.T) {
 	require.Contains(t, g.Run("echo null | infra-guest data --update"), `"dotKeys":true`)
 }
 
-func TestSupportedAgentIsBackedUpWithoutAnUpload(t *testing.T) {
+func TestSupportedAgentGetsItsFinalBackupThroughAnUpload(t *testing.T) {
 	t.Parallel()
 	box := testguest.Start(t, nil)
 	g := testtransfer.Dial(t, configFor(t, box, "/missing"))
 	g.Run(limitCapabilities(guest.RequiredCapabilities()))
 	require.NoError(t, g.Client.CheckAgent(t.Context()))
-	g.Backup(transfer.BackupOptions{Paths: []string{"/root"}})
-	err := g.Client.CheckRestart(t.Context())
+	_, err := g.Client.Data(t.Context())
 	require.ErrorIs(t, err, client.ErrAgentTooOld)
 	require.ErrorContains(t, err, "install infra-guest next to the controller")
 	_, err = g.Client.Settings(t.Context())
 	require.ErrorIs(t, err, client.ErrRefused)
 
-	require.NoError(t, testtransfer.Dial(t, configFor(t, box, testguest.Program(t))).Client.CheckRestart(t.Context()))
+	g = testtransfer.Dial(t, configFor(t, box, testguest.Program(t)))
+	g.Backup(transfer.BackupOptions{Paths: []string{"/root"}, Fence: true})
+	require.NotEmpty(t, g.FenceID())
 }
 
 func TestRefusalOfAnUnsupportedAgentNamesItsAge(t *testing.T) {

@@ -69,7 +69,7 @@ func (c *Client) InstallRunner(ctx context.Context) error {
 	if err := c.call(ctx, path+" data --runner", nil, io.Discard); err != nil {
 		return err
 	}
-	c.program.Store(&program{path: path})
+	c.program.Store(&path)
 	return nil
 }
 

@@ -138,9 +138,6 @@ func (g *Guest) UnsavedMounts(ctx context.Context, _ []string) ([]string, error)
 // Architecture implements backup.Guest.
 func (g *Guest) Architecture(context.Context) (string, error) { return g.Machine, nil }
 
-// CheckRestart implements backup.Guest.
-func (g *Guest) CheckRestart(ctx context.Context) error { return g.before(ctx, "CheckRestart") }
-
 // Backup implements backup.Guest.
 func (g *Guest) Backup(ctx context.Context, store transfer.Store, o transfer.BackupOptions) (r transfer.BackupResult, err error) {
 	if err := g.before(ctx, "Backup"); err != nil {
