@@ -155,13 +155,9 @@ func (p *Project) pack(b *Bundle, listings []*listing) (fits bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	directories := sets.List(p.directories)
-	if len(b.Transfers.Targets) > 0 {
-		directories = append(directories, project.TransferGuard)
-	}
 	b.archive, err = compress(slices.Concat([]entry{
 		file(manifestFile, 0o600, head), file(scriptFile, 0o700, guestScript), file("compose.json", 0o600, model),
-		file("name", 0o600, []byte(p.model.Name)), file(pullFile, 0o600, []byte(b.Pull)), lines("directories", directories),
+		file("name", 0o600, []byte(p.model.Name)), file(pullFile, 0o600, []byte(b.Pull)), lines("directories", sets.List(p.directories)),
 	}, p.describeServices(), uploads, describeTransfers(b.Transfers)))
 	return len(b.archive)+len(head) <= MaxArchiveBytes, err
 }

@@ -22,7 +22,6 @@ func TestMountsThatDoNotFitBecomeTargets(t *testing.T) {
 		_, b, packed := pack(t, project, Options{}, Settings{})
 		assert.Equal(t, []guestproject.Target{{Path: "project/data", Nested: []string{"conf"}, MinSize: int64(len(content)), Version: 1}}, b.Transfers.Targets)
 		assert.Equal(t, "small", packed["files/project/data/conf"])
-		assert.Contains(t, packed["directories"], guestproject.TransferGuard)
 
 		read, _, err := FromSecret(b.Secret(guestproject.Credentials{}))
 		require.NoError(t, err)

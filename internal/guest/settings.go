@@ -16,8 +16,6 @@ type Settings struct {
 	Keys     Keys   `json:"keys"`
 	// SecretsDigest is the result of [DigestSecrets] for the guest's Secrets.
 	SecretsDigest string `json:"secretsDigest"`
-	// DotKeys is always true. Without it, a tenant that runs c55998ae removes the keys of a Secret that start with a dot.
-	DotKeys bool `json:"dotKeys,omitempty"`
 	// SecretHook is empty unless SecretHookPath has yet to succeed for the last change of the Secrets.
 	SecretHook HookState `json:"secretHook,omitempty"`
 	// Failures lists the connections of the guest's table that do not work.

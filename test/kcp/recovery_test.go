@@ -79,7 +79,7 @@ func checkRecovery(t *testing.T, e *env, w *tenant) {
 	undelete := request{method: http.MethodPost, path: repo + "/undelete", body: recovery.AdoptRequest{Award: award, Kind: "Infra", Name: name, Contract: "web", DryRun: true}}
 	other.refused(t, undelete, http.StatusForbidden, "no tombstone")
 	w.must(t, undelete)
-	w.must(t, request{method: http.MethodPost, path: computeContracts + "/-/backupstorage"})
+	w.must(t, request{method: http.MethodPost, path: computeContracts + "/-/backupstorage?token=t"})
 }
 
 // checkBackupSubresources checks that each workspace has its own default backup password, and can

@@ -40,7 +40,7 @@ func queryName(ctx context.Context, id int64) string {
 	return fmt.Sprintf("%s/%016x", workspaceOf(ctx), id)
 }
 
-// answerName starts with the name of the query. An earlier requester repeats no token.
+// answerName starts with the name of the query.
 func answerName(ctx context.Context, id int64, token string) string {
 	return fmt.Sprintf("%s/%x", queryName(ctx, id), sha256.Sum256([]byte(token)))
 }
@@ -59,16 +59,16 @@ func (q *backupRequest) readQuery(values url.Values) {
 
 // requesterToken binds a token to the location, which each request authorizes, because a URL can reach an audit log.
 func (q *backupRequest) requesterToken() string {
-	if q.token == "" {
-		return ""
-	}
 	return strings.Join([]string{q.Secret.Namespace, q.Secret.Name, q.token}, "/")
 }
 
 // maxQueryPasswords limits the work of a query, because each password takes about 0.1 s to try.
 const maxQueryPasswords = 32
 
-func validateQuery(q recovery.BackupRequest) error {
+func validateQuery(q backupRequest) error {
+	if q.token == "" {
+		return apierrors.NewBadRequest("the URL parameter " + recovery.ParameterToken + " is empty: specify a random value")
+	}
 	if len(q.Passwords) > maxQueryPasswords {
 		return apierrors.NewBadRequest(fmt.Sprintf("passwords has %d entries: use at most %d", len(q.Passwords), maxQueryPasswords))
 	}
@@ -85,7 +85,7 @@ func validateQuery(q recovery.BackupRequest) error {
 
 // queryBackups answers a user's query about the backup storage.
 func (s *Server) queryBackups(ctx context.Context, _ string, q backupRequest) (any, error) {
-	if err := validateQuery(q.BackupRequest); err != nil {
+	if err := validateQuery(q); err != nil {
 		return nil, err
 	}
 	if err := s.mayRestore(ctx, q.Secret, ptr.Deref(q.Inspect, recovery.Inspection{}).GuestSecret); err != nil {
@@ -129,14 +129,13 @@ func (s *Server) queryBackups(ctx context.Context, _ string, q backupRequest) (a
 func (s *Server) askRequester(ctx context.Context, q backupRequest) (_ *recovery.BackupAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recovery.BackupQueryTimeout)
 	defer cancel()
-	id, prefix := q.resume, answerName(ctx, q.resume, q.requesterToken())
-	if id == 0 || q.token == "" {
+	id := q.resume
+	if id == 0 {
 		if id, err = s.submitQuery(ctx, q); err != nil {
 			return nil, err
 		}
-		prefix = queryName(ctx, id)
 	}
-	answer, err := documents[recovery.BackupAnswer](s, answersDirectory).Take(ctx, prefix)
+	answer, err := documents[recovery.BackupAnswer](s, answersDirectory).Take(ctx, answerName(ctx, id, q.requesterToken()))
 	if err != nil && ctx.Err() != nil {
 		return nil, errNoReader
 	}

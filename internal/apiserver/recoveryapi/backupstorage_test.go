@@ -28,7 +28,7 @@ func TestOnlyItsClientResumesAQuery(t *testing.T) {
 		_, err := s.exchangeQuery(ctx, "-", recovery.QueryExchange{ID: id, Token: q.Token, Answer: &answer})
 		require.NoError(t, err)
 	}
-	heartbeat := recovery.BackupAnswer{Pending: q.ID, Error: "for earlier servers"}
+	heartbeat := recovery.BackupAnswer{Pending: q.ID}
 	reply(q.ID, heartbeat)
 	require.Equal(t, &recovery.BackupAnswer{Pending: q.ID}, <-first)
 

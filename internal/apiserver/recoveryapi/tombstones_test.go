@@ -56,7 +56,7 @@ func TestEachPermissionIsRequired(t *testing.T) {
 		})
 		_, err := s.undelete(ctx, "default", request)
 		require.Equal(t, denied != "", apierrors.IsForbidden(err), "%s: %v", denied, err)
-		_, err = s.queryBackups(ctx, "-", backupRequest{BackupRequest: recovery.BackupRequest{BackupQuery: recovery.BackupQuery{Secret: v1alpha1.SecretReference{Name: "bucket"}}}})
+		_, err = s.queryBackups(ctx, "-", backupRequest{token: "t", BackupRequest: recovery.BackupRequest{BackupQuery: recovery.BackupQuery{Secret: v1alpha1.SecretReference{Name: "bucket"}}}})
 		require.Equal(t, denied != "" && denied != "secrets/token", apierrors.IsForbidden(err), "%s: %v", denied, err)
 	}
 }
@@ -106,15 +106,17 @@ func TestTombstonesAreLimitedAndExpire(t *testing.T) {
 func TestQueriesStayInTheirWorkspace(t *testing.T) {
 	s, _ := newServer(t)
 	one, two := workspaces.With(t.Context(), "one"), workspaces.With(t.Context(), "two")
-	_, err := s.queryBackups(one, "-", backupRequest{BackupRequest: recovery.BackupRequest{BackupQuery: recovery.BackupQuery{Name: "../two"}}})
+	_, err := s.queryBackups(one, "-", backupRequest{token: "t", BackupRequest: recovery.BackupRequest{BackupQuery: recovery.BackupQuery{Name: "../two"}}})
 	require.True(t, apierrors.IsBadRequest(err), err)
 	_, err = s.queryBackups(one, "-", backupRequest{})
+	require.True(t, apierrors.IsBadRequest(err), err)
+	_, err = s.queryBackups(one, "-", backupRequest{token: "t"})
 	require.True(t, apierrors.IsServiceUnavailable(err), err)
 
 	require.NoError(t, documents[none](s, readersDirectory).Create(one, "seen", none{}))
 	answers := make(chan any, 1)
 	go func() {
-		answer, _ := s.queryBackups(one, "-", backupRequest{})
+		answer, _ := s.queryBackups(one, "-", backupRequest{token: "t"})
 		answers <- answer
 	}()
 	exchange := func(ctx context.Context, x recovery.QueryExchange) any {
@@ -128,8 +130,8 @@ func TestQueriesStayInTheirWorkspace(t *testing.T) {
 	require.Nil(t, next)
 	q := exchange(workspaces.With(t.Context(), workspaces.Default), recovery.QueryExchange{AllWorkspaces: true}).(*recovery.PendingQuery)
 	require.Equal(t, "one", q.Workspace)
-	exchange(two, recovery.QueryExchange{ID: q.ID, Answer: &recovery.BackupAnswer{KeyIndex: 2}})
-	exchange(one, recovery.QueryExchange{ID: q.ID, Answer: &recovery.BackupAnswer{KeyIndex: 1}})
+	exchange(two, recovery.QueryExchange{ID: q.ID, Token: q.Token, Answer: &recovery.BackupAnswer{KeyIndex: 2}})
+	exchange(one, recovery.QueryExchange{ID: q.ID, Token: q.Token, Answer: &recovery.BackupAnswer{KeyIndex: 1}})
 	require.Equal(t, &recovery.BackupAnswer{KeyIndex: 1}, <-answers)
 }
 

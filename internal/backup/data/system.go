@@ -66,7 +66,7 @@ func (thisGuest) Fence(ctx context.Context, paths []string, visited func()) (str
 		return id, err
 	}
 	suspended := control.Call(control.Socket, control.Request{Command: control.Suspend}, io.Discard)
-	if errors.Is(suspended, control.ErrRefused) { // an agent of an earlier release has no connections
+	if errors.Is(suspended, control.ErrRefused) { // An agent without connections refuses, and its guest still needs a final backup.
 		return id, err
 	}
 	return id, errors.Join(err, suspended)

@@ -85,7 +85,7 @@ type Plan struct {
 type stored struct {
 	// key is the supplied key that opens the repository, or nil.
 	key []byte
-	// report is nil until the backup has been inspected, and if the server is too old for that.
+	// report is nil until the backup has been inspected.
 	report *recovery.BackupReport
 	// keysTested is true if a rehearsal has shown whether the supplied keys open the repository.
 	keysTested bool

@@ -48,7 +48,6 @@ func (s *session) handleReplacement(ctx context.Context, q *project.Request, log
 
 // cancelEarlier implements project.Cancel.
 func (s *session) cancelEarlier(ctx context.Context) (none project.Result, _ error) {
-	s.mayPause = true
 	if err := s.cancel(ctx, ""); err != nil {
 		return none, err
 	}
@@ -86,9 +85,6 @@ func (r *Runner) cancel(ctx context.Context, owner string) error {
 
 // pause implements project.Pause.
 func (s *session) pause(ctx context.Context, q *project.Request, log io.Writer) error {
-	if !s.mayPause {
-		return errors.New("this plugin is too old to replace data in this guest: upgrade it")
-	}
 	if err := s.becomeOwner(); err != nil {
 		return err
 	}

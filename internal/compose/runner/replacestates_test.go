@@ -155,11 +155,3 @@ func TestOnlyAFlawInTheNamedDataPreventsAReplacement(t *testing.T) {
 	require.Contains(t, r.mustDeploy(rollout.Updated), "behind a link")
 	r.requireMoved()
 }
-
-func TestPluginThatCannotConcludeAReplacementBeginsNone(t *testing.T) {
-	t.Parallel()
-	r := newRehearsal(t)
-	result := r.connect()(project.Request{Operation: project.Pause, Replacements: []project.Replacement{{Target: r.file.transfers.Targets[1]}}})
-	require.Contains(t, result.Message, "upgrade it")
-	require.Empty(t, r.history)
-}

@@ -29,8 +29,8 @@ type session struct {
 	// transfers has the surveyed targets by their keys. owner identifies the session once it has begun a transfer.
 	transfers map[string]*transfer.Receiver
 	owner     string
-	// mayPause is true once the session has dealt with earlier replacements. paused is true from its Pause to its Expect.
-	mayPause, paused bool
+	// paused is true from the session's Pause to its Expect.
+	paused bool
 }
 
 // incoming is a request with the bytes that follow its line.

@@ -107,9 +107,12 @@ func (r *Runner) recreate(ctx context.Context, v *revision, stuck map[string]str
 	return r.create(ctx, v, log, slices.Concat([]string{"--force-recreate", "--"}, names, dependents)...)
 }
 
+// storedGuard can be among the directories of a stored revision. It is only a marker, and cannot be created.
+const storedGuard = "/proc/this project requires a newer infra-controller"
+
 func (r *Runner) createDirectories(v *revision) error {
 	for _, dir := range v.lines("directories") {
-		if _, err := os.Lstat(r.Path(dir)); err == nil || dir == project.TransferGuard { // A service can also mount a file.
+		if _, err := os.Lstat(r.Path(dir)); err == nil || dir == storedGuard { // A service can also mount a file.
 			continue
 		}
 		if err := os.MkdirAll(r.Path(dir), 0o755); err != nil { //nolint:gosec // Docker would create it with this mode

@@ -55,7 +55,7 @@ func (u *Update) StartLimit() time.Duration {
 		return project.DefaultStartTimeout
 	case u.StartTimeout > 0:
 		return u.StartTimeout
-	case u.Watch != project.DefaultWatch: // The user of an earlier plugin has typed it.
+	case u.Watch != project.DefaultWatch: // A stored update can lack StartTimeout.
 		return u.Watch
 	}
 	return project.DefaultStartTimeout

@@ -21,7 +21,7 @@ import (
 const (
 	// queryPause is the pause after a request that has brought no query.
 	queryPause = 2 * time.Second
-	// queryTimeout ends a query whose client has left, or accepts no heartbeats. It leaves time to report the cause.
+	// queryTimeout ends a query whose client has left. It leaves time to report the cause.
 	queryTimeout = recovery.BackupQueryTimeout - 5*time.Second
 	// heartbeatInterval is how often a running query tells its client to keep waiting.
 	heartbeatInterval = 5 * time.Second
@@ -82,17 +82,15 @@ func runQuery(ctx context.Context, q *recovery.PendingQuery, read func(context.C
 	deadline := time.AfterFunc(queryTimeout, func() { cancel(errSlowQuery) })
 	defer deadline.Stop()
 	var heartbeats sync.WaitGroup
-	if q.Token != "" {
-		heartbeats.Go(func() {
-			_ = wait.PollUntilContextCancel(work, heartbeatInterval, false, func(context.Context) (bool, error) {
-				// The server refuses a heartbeat once the client has left.
-				if reply(ctx, recovery.BackupAnswer{Pending: q.ID}) == nil {
-					deadline.Reset(queryTimeout)
-				}
-				return false, nil
-			})
+	heartbeats.Go(func() {
+		_ = wait.PollUntilContextCancel(work, heartbeatInterval, false, func(context.Context) (bool, error) {
+			// The server refuses a heartbeat once the client has left.
+			if reply(ctx, recovery.BackupAnswer{Pending: q.ID}) == nil {
+				deadline.Reset(queryTimeout)
+			}
+			return false, nil
 		})
-	}
+	})
 	answer, err := read(work)
 	if errors.Is(err, context.Canceled) {
 		err = cmp.Or(context.Cause(work), err)

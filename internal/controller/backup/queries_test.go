@@ -22,19 +22,17 @@ func TestQueryRunsWhileItsClientWaits(t *testing.T) {
 		}
 	}
 	for name, tc := range map[string]struct {
-		token    string
 		patience time.Duration
 		want     recovery.BackupAnswer
 	}{
-		"the client waits":  {"token", 2 * time.Hour, recovery.BackupAnswer{KeyIndex: 7}},
-		"the client leaves": {"token", time.Minute, recovery.BackupAnswer{Error: errSlowQuery.Error()}},
-		"no heartbeats":     {"", 2 * time.Hour, recovery.BackupAnswer{Error: errSlowQuery.Error()}},
+		"the client waits":  {2 * time.Hour, recovery.BackupAnswer{KeyIndex: 7}},
+		"the client leaves": {time.Minute, recovery.BackupAnswer{Error: errSlowQuery.Error()}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var last recovery.BackupAnswer
 			client, leave := context.WithTimeout(t.Context(), tc.patience)
 			defer leave()
-			runQuery(t.Context(), &recovery.PendingQuery{ID: 1, Token: tc.token}, read, func(_ context.Context, a recovery.BackupAnswer) error {
+			runQuery(t.Context(), &recovery.PendingQuery{ID: 1}, read, func(_ context.Context, a recovery.BackupAnswer) error {
 				last = a
 				return client.Err()
 			})

@@ -44,7 +44,7 @@ func (a *Agent) update(u *guest.Update) (guest.Settings, error) {
 		}
 	}
 	s, err := storedSettings(a.State)
-	s.Revision, s.Failures, s.DotKeys = a.revision, a.peers.Failures(), true
+	s.Revision, s.Failures = a.revision, a.peers.Failures()
 	if a.instance != nil {
 		s.SecretHook = a.instance.SecretHook
 	}

@@ -28,15 +28,6 @@ END
 chmod +x /tmp/old; mount --bind /tmp/old /run/infra-guest/bin/infra-guest`
 }
 
-// A tenant that runs c55998ae requires these words, and this field of the settings.
-func TestAgentPrintsWhatThePreviousReleaseRequires(t *testing.T) {
-	t.Parallel()
-	g := testtransfer.Dial(t, configFor(t, testguest.Start(t, nil), ""))
-	require.Subset(t, strings.Fields(g.Run("infra-guest data --capabilities")),
-		[]string{"prepare", "exclude", "ports", "update", "shutdown", "dot-keys", "prepare-secrets"})
-	require.Contains(t, g.Run("echo null | infra-guest data --update"), `"dotKeys":true`)
-}
-
 func TestSupportedAgentGetsItsFinalBackupThroughAnUpload(t *testing.T) {
 	t.Parallel()
 	box := testguest.Start(t, nil)

@@ -32,10 +32,6 @@ const (
 // TransfersFile is the file of a project's archive that contains Transfers. It is absent if they are empty.
 const TransfersFile = "transfers.json"
 
-// TransferGuard is among the directories of a revision that has targets. An earlier runner fails to create it, and so starts no
-// service without its data.
-const TransferGuard = "/proc/this project requires a newer infra-controller"
-
 // MaxOwner is the highest user or group that every guest can represent.
 const MaxOwner = 65535
 

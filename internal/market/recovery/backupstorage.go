@@ -32,7 +32,7 @@ const (
 
 // These URL parameters of SubresourceBackupStorage let a query outlast one request.
 const (
-	// ParameterToken is a random value, with which a client accepts heartbeats. Only that client can resume the query.
+	// ParameterToken is a required random value. Only the client that knows it can resume the query.
 	ParameterToken = "token"
 	// ParameterResume is the value of BackupAnswer.Pending.
 	ParameterResume = "resume"

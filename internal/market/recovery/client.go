@@ -3,7 +3,6 @@ package recovery
 import (
 	"context"
 	"encoding/json"
-	"errors"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
@@ -123,9 +122,6 @@ func (c Client) Adopt(ctx context.Context, repo string, request AdoptRequest) er
 func (c Client) KeptDisks(ctx context.Context, repo, award string) ([]KeptDisk, error) {
 	var list GuestList
 	err := call(ctx, c.API.Get().Resource("atprotorepos").Name(repo).SubResource(SubresourceGuests).Param("kept", "true").Param("award", award), nil, &list)
-	if err == nil && list.Kept == nil {
-		err = errors.New("the server cannot list kept disks: upgrade it")
-	}
 	return list.Kept, err
 }
 

@@ -3,7 +3,6 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net"
 	"slices"
 	"strconv"
@@ -72,8 +71,5 @@ func (a Account) History(ctx context.Context, hosts Hosts) ([]Rental, error) {
 func (c Client) History(ctx context.Context, repo string) ([]Rental, error) {
 	var list GuestList
 	err := call(ctx, c.API.Get().Resource("atprotorepos").Name(repo).SubResource(SubresourceGuests).Param("history", "true"), nil, &list)
-	if err == nil && list.History == nil {
-		err = errors.New("the server cannot list earlier guests: upgrade it")
-	}
 	return list.History, err
 }
