@@ -90,6 +90,7 @@ linters:
           files: ["**/internal/storage/repostore/**", "**/examples/notes/**", "!$test"]
           deny:
             - {pkg: socialweb.computer/infra-apiserver/pkg/apis, desc: "the storage does not depend on particular kinds"}
+            - {pkg: socialweb.computer/infra-apiserver/internal/model, desc: "the storage does not depend on particular kinds"}
             - {pkg: socialweb.computer/infra-apiserver/pkg/generated, desc: "the storage does not depend on particular kinds"}
         devpds:
           list-mode: lax

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
-	"socialweb.computer/infra-apiserver/internal/model"
+	"socialweb.computer/infra-apiserver/internal/util/kstatus"
 )
 
 // collection is the NSID of the lexicon.
@@ -62,7 +62,7 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 
 // FirstSight removes the condition with which a new object waits for its controller, because a Note has none.
 func (m mapper) FirstSight(obj runtime.Object, _ recordmap.Sight) {
-	meta.RemoveStatusCondition(m.Conditions(obj), model.ConditionReconciling)
+	meta.RemoveStatusCondition(m.Conditions(obj), kstatus.ConditionReconciling)
 }
 
 // Binding puts every Note into the one repository.

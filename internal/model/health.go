@@ -6,21 +6,14 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/util/kstatus"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// The kstatus library computes an object's health from these conditions, and Helm and Flux wait for that
-// result. An object has at most one of the two conditions, and a condition is present only while it is True.
+// Package [kstatus] describes these conditions.
 const (
-	// ConditionReconciling means that the object can still reach its desired state by itself.
-	ConditionReconciling = "Reconciling"
-	// ConditionStalled means that a person must act. Use Reconciling instead if another object of
-	// the same Helm release can fix the problem.
-	//
-	// For example, suppose that an object is Stalled because a Secret is missing, and a Helm
-	// upgrade adds the Secret. The object's generation does not change, so the old Stalled
-	// condition still appears current. Helm then sees that condition and fails the upgrade.
-	ConditionStalled = "Stalled"
+	ConditionReconciling = kstatus.ConditionReconciling
+	ConditionStalled     = kstatus.ConditionStalled
 )
 
 // ReasonRecordInvalid is the reason of Ready and Stalled while a deployment's record is invalid.
@@ -44,28 +37,21 @@ func LossExpired(loss *v1alpha1.GuestLoss, now time.Time) bool {
 	return now.Sub(loss.At.Time) >= LossRetention
 }
 
-// Health is the verdict on an object. The zero value means that the object is in its desired state.
-type Health struct {
-	// Type is ConditionReconciling, ConditionStalled or empty.
-	Type string
-	// Reason and Message describe the cause.
-	Reason, Message string
-}
+// Health is the verdict on an object.
+type Health = kstatus.Health
 
 // Reconciling returns the verdict for an object that is making progress.
 func Reconciling(reason, message string) Health {
-	return Health{ConditionReconciling, reason, message}
+	return Health{Type: ConditionReconciling, Reason: reason, Message: message}
 }
 
 // Stalled returns the verdict for an object that needs a person's attention.
-func Stalled(reason, message string) Health { return Health{ConditionStalled, reason, message} }
-
-// Unobserved returns the verdict for a spec that no controller has seen yet. A new object needs
-// this verdict, because kstatus treats an object as healthy if it has neither conditions nor an
-// observedGeneration.
-func Unobserved() Health {
-	return Reconciling("NotObserved", "no controller has processed this spec yet; if this persists, check that the controllers are running")
+func Stalled(reason, message string) Health {
+	return Health{Type: ConditionStalled, Reason: reason, Message: message}
 }
+
+// Unobserved returns the verdict for a spec that no controller has seen yet.
+func Unobserved() Health { return kstatus.Unobserved() }
 
 // HealthFromReady derives a verdict from the Ready condition. A False condition is Stalled if it has one of the given reasons.
 func HealthFromReady(conditions []metav1.Condition, stalledReasons ...string) Health {
@@ -125,19 +111,5 @@ func HealthOf(object *metav1.ObjectMeta, status *v1alpha1.InfraStatus) Health {
 
 // SetHealth updates the conditions to reflect a verdict. It modifies the slice's elements in place.
 func SetHealth(conditions *[]metav1.Condition, v Health, generation int64, now time.Time) {
-	for _, kind := range []string{ConditionReconciling, ConditionStalled} {
-		if kind != v.Type {
-			meta.RemoveStatusCondition(conditions, kind)
-		}
-	}
-	if v.Type == "" {
-		return
-	}
-	if v.Message == "" {
-		v.Message = v.Reason // Helm and Argo CD show only the message.
-	}
-	meta.SetStatusCondition(conditions, metav1.Condition{
-		Type: v.Type, Status: metav1.ConditionTrue, Reason: v.Reason, Message: v.Message,
-		ObservedGeneration: generation, LastTransitionTime: metav1.NewTime(now).Rfc3339Copy(),
-	})
+	kstatus.SetHealth(conditions, v, generation, now)
 }

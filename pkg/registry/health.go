@@ -7,14 +7,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"socialweb.computer/infra-apiserver/internal/model"
+	"socialweb.computer/infra-apiserver/internal/util/kstatus"
 )
 
 // markUnobserved sets the health conditions to show that no controller has observed the object's
 // spec yet.
 func (k Kind) markUnobserved(obj runtime.Object) {
 	if k.Conditions != nil {
-		model.SetHealth(k.Conditions(obj), model.Unobserved(), obj.(metav1.Object).GetGeneration(), time.Now())
+		kstatus.SetHealth(k.Conditions(obj), kstatus.Unobserved(), obj.(metav1.Object).GetGeneration(), time.Now())
 	}
 }
 
@@ -25,7 +25,7 @@ func (k Kind) specChanged(obj runtime.Object) {
 	if k.ObserveSpec != nil && k.ObserveSpec(obj) {
 		return
 	}
-	if k.Conditions != nil && meta.IsStatusConditionTrue(*k.Conditions(obj), model.ConditionStalled) {
+	if k.Conditions != nil && meta.IsStatusConditionTrue(*k.Conditions(obj), kstatus.ConditionStalled) {
 		k.markUnobserved(obj)
 	}
 }

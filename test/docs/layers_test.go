@@ -1,10 +1,12 @@
 package docs
 
 import (
+	"go/build"
 	"go/parser"
 	"go/token"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,11 +16,31 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+const module = "socialweb.computer/infra-apiserver/"
+
 var layerRow = regexp.MustCompile("(?m)^\\| `([a-z/]+)` \\|")
 
 func TestEachLayerImportsOnlyThoseBelowIt(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, upwardImports(t, os.DirFS("../..")), "see the layers in docs/architecture.md")
+}
+
+// The linter sees only direct imports. The example links the storage and the generic registry.
+func TestTheExampleCompilesNoKindOfTheProduct(t *testing.T) {
+	t.Parallel()
+	kinds := regexp.MustCompile(`^(pkg/apis|pkg/generated|internal/model)(/|$)`)
+	dirs := []string{"examples/notes"}
+	for i := 0; i < len(dirs); i++ {
+		p, err := build.ImportDir(filepath.Join("../..", dirs[i]), 0)
+		require.NoError(t, err)
+		for _, path := range p.Imports {
+			if dir, own := strings.CutPrefix(path, module); own && !slices.Contains(dirs, dir) {
+				require.NotRegexp(t, kinds, dir, "an import of %s", dirs[i])
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	require.Contains(t, dirs, "internal/storage/repostore")
 }
 
 func TestUpwardImportsAreFound(t *testing.T) {
@@ -63,7 +85,7 @@ func upwardImports(t *testing.T, files fs.FS) (found []string) {
 		parsed, err := parser.ParseFile(token.NewFileSet(), name, source, parser.ImportsOnly)
 		require.NoError(t, err)
 		for _, spec := range parsed.Imports {
-			dir, own := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "socialweb.computer/infra-apiserver/")
+			dir, own := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module)
 			if own && layerOf(dir) < layerOf(name) {
 				found = append(found, name+" imports "+dir)
 			}

@@ -10,9 +10,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/util/kstatus"
 )
 
 // createFromRecord handles a record that has no view. It creates an object in any of these cases:
@@ -132,7 +132,7 @@ func (s *Store) newObject(m *mount, ref objectdb.Ref, uri objectdb.URI, id *obje
 	}
 	s.translate.BumpGeneration(accessor)
 	if conditions := s.mapper.Conditions(obj); conditions != nil {
-		model.SetHealth(conditions, model.Unobserved(), accessor.GetGeneration(), now)
+		kstatus.SetHealth(conditions, kstatus.Unobserved(), accessor.GetGeneration(), now)
 	}
 	b := mapping.Binding{RepoName: s.hub.repoName(ref.Workspace, uri.DID)}
 	if c != nil {

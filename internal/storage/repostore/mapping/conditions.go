@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"socialweb.computer/infra-apiserver/internal/model"
+	"socialweb.computer/infra-apiserver/internal/util/kstatus"
 )
 
 // The conditions that the storage sets.
@@ -66,6 +66,9 @@ func validCondition() metav1.Condition {
 	return metav1.Condition{Type: ConditionRecordValid, Status: metav1.ConditionTrue, Reason: "Valid", Message: "the record is valid"}
 }
 
+// reasonRecordInvalid is the reason with which a controller sets Stalled while RecordValid is False.
+const reasonRecordInvalid = "RecordInvalid"
+
 // dropObsoleteVerdict removes a Stalled condition whose cause was an invalid record or a hold that has ended.
 // The generation does not change in that case, so a client that waits would take the verdict for current.
 func (t *Translator) dropObsoleteVerdict(obj runtime.Object) {
@@ -73,11 +76,11 @@ func (t *Translator) dropObsoleteVerdict(obj runtime.Object) {
 	if conditions == nil {
 		return
 	}
-	stalled := meta.FindStatusCondition(*conditions, model.ConditionStalled)
-	if stalled == nil || stalled.Reason != model.ReasonRecordInvalid && stalled.Reason != conditionOnHold {
+	stalled := meta.FindStatusCondition(*conditions, kstatus.ConditionStalled)
+	if stalled == nil || stalled.Reason != reasonRecordInvalid && stalled.Reason != conditionOnHold {
 		return
 	}
 	if !meta.IsStatusConditionTrue(*conditions, conditionOnHold) {
-		model.SetHealth(conditions, model.Unobserved(), object.GetGeneration(), t.clock.Now())
+		kstatus.SetHealth(conditions, kstatus.Unobserved(), object.GetGeneration(), t.clock.Now())
 	}
 }
