@@ -132,12 +132,12 @@ func (s *Server) actOnGuest(ctx context.Context, verb string, r *ActionRequest) 
 		result.Message = requested("move")
 		outcome, err = guestdata.Move(ctx, c, g.declared(), dids[0], data)
 	case "open":
-		result.Message = g.Name + " serves port " + a.Value + " at this address until you close the port or the console"
+		result.Message = "This address leads to port " + a.Value + " of " + g.Name + " until you close the port or the console"
 		if result.URL, err = s.ports.open(ctx, g, a.Value); err != nil {
 			return nil, err
 		}
 	case "close":
-		result.Message = g.Name + " no longer serves port " + a.Value
+		result.Message = "The console no longer forwards port " + a.Value + " of " + g.Name
 		s.ports.close(g, a.Value)
 	default:
 		return s.actOnRoute(ctx, g, a, r.Fields)

@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
@@ -26,7 +27,9 @@ import (
 func TestGuests(t *testing.T) {
 	t.Parallel()
 	dev := testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})
-	for name, run := range map[string]func(*testing.T, *page){"form": testForm, "routes": testRoutes, "terminal": testTerminal, "lifecycle": testLifecycle, "backups": testBackups} {
+	for name, run := range map[string]func(*testing.T, *page){
+		"form": testForm, "routes": testRoutes, "terminal": testTerminal, "lifecycle": testLifecycle, "backups": testBackups,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			run(t, start(t, dev.Config))
@@ -79,7 +82,9 @@ func testLifecycle(t *testing.T, p *page) {
 	defer service.Close()
 	_, port, _ := net.SplitHostPort(service.Listener.Addr().String())
 	p.fails(422, "1 to 65535", "/api/actions/open", ActionRequest{Key: row.Key, UID: row.UID, Value: "65536"})
-	opened := p.act("open", row, port).URL
+	result := p.act("open", row, port)
+	require.Empty(t, result.Warnings)
+	opened := result.URL
 	require.Equal(t, opened, p.act("open", row, port).URL)
 	require.Equal(t, "served", fetch(t, opened))
 	require.Contains(t, fetch(t, strings.Replace(opened, "//", "//x", 1)), errNotOpen.Message)
@@ -96,10 +101,13 @@ func testLifecycle(t *testing.T, p *page) {
 		}
 		return nil
 	})
-	for i := range maxPorts - 1 { // Opening a port only logs in, and does not connect to the port.
-		p.act("open", row, fmt.Sprint(i+1))
+	for range maxPorts - 1 {
+		unused := unusedPort(t)
+		result := p.act("open", row, unused)
+		require.NotContains(t, result.Message, "serves")
+		require.Contains(t, fmt.Sprint(result.Warnings), "Nothing listens on port "+unused)
 	}
-	p.fails(429, "only 32 open ports", "/api/actions/open", ActionRequest{Key: row.Key, UID: row.UID, Value: "99"})
+	p.fails(429, "only 32 open ports", "/api/actions/open", ActionRequest{Key: row.Key, UID: row.UID, Value: unusedPort(t)})
 	require.Equal(t, opened, p.act("open", row, port).URL)
 	p.act("close", row, port)
 	require.Contains(t, fetch(t, opened), errNotOpen.Message)
@@ -128,6 +136,14 @@ func testLifecycle(t *testing.T, p *page) {
 	row = p.awaitState(row.Key, "Running")
 	p.fails(422, "type the guest's name", "/api/actions/undelete", ActionRequest{Key: row.Key, UID: row.UID, Value: undelete.Value, Confirm: "we"})
 	p.fails(409, "nothing was changed", "/api/actions/undelete", ActionRequest{Key: row.Key, UID: "other", Value: undelete.Value, Confirm: "web"})
+}
+
+// unusedPort reserves a port on which nothing listens.
+func unusedPort(t *testing.T) string {
+	address, err := testport.Free()
+	require.NoError(t, err)
+	_, port, _ := net.SplitHostPort(address)
+	return port
 }
 
 // fetch gets a page of an opened port as a browser does, which resolves RANDOM.localhost by itself.

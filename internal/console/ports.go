@@ -159,6 +159,7 @@ func parsePort(value string) (int, error) {
 }
 
 // open logs in to a guest, and returns the URL of its port. A port keeps its URL while it is open.
+// A port without a service is opened with a warning, because the service can start later.
 func (p *ports) open(ctx context.Context, g *guest, value string) (string, error) {
 	number, err := parsePort(value)
 	if err != nil {
@@ -176,8 +177,14 @@ func (p *ports) open(ctx context.Context, g *guest, value string) (string, error
 		}
 		return conn.DialPort(ctx, port)
 	}, nil)
-	if _, err := p.connect(ctx, o); err != nil {
+	conn, err := p.connect(ctx, o)
+	if err != nil {
 		return "", err
+	}
+	probing, cancel := context.WithTimeout(ctx, proxy.ConnectTimeout)
+	defer cancel()
+	if err := guestclient.CheckListening(probing, conn.DialPort, number); errors.Is(err, guestclient.ErrPortClosed) {
+		warn(ctx, fmt.Sprintf("Nothing listens on port %d of %s. Start a service that listens on localhost, and then use this address.", number, g.Name))
 	}
 	defer p.server.hub.refresh(g.d.Name)
 	p.mu.Lock()
