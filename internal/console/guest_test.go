@@ -131,3 +131,15 @@ func TestRemedyButtons(t *testing.T) {
 		require.Equal(t, want, verbs, command)
 	}
 }
+
+// The record of an Infra with two contracts is invalid. The overviews of both guests must show that problem.
+func TestProblemOfADeploymentConcernsAllItsGuests(t *testing.T) {
+	t.Parallel()
+	m := newMockAPI(t)
+	web := infra("web", "Staged", condition("RecordValid", "False", "InvalidRecord"))
+	m.items.Store("infras", strings.Replace(web, `"contracts":[`, `"contracts":[{"name":"db"},`, 1)+","+infra("other", "Staged", ""))
+	p := m.start(t)
+	p.await("the problem", func() bool { return len(p.status.Problems) == 1 })
+	require.Equal(t, []string{"inf/web/db", "inf/web/guest"}, p.status.Problems[0].Guests)
+	require.Equal(t, "kubectl infra resume web --republish", p.status.Problems[0].Command)
+}

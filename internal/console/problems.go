@@ -73,7 +73,7 @@ func (h *hub) callouts(problems []problem.Problem) (shown []Problem) {
 	return shown
 }
 
-// addRemedy names a problem's guest, and adds the page or the button that does what the problem's command does.
+// addRemedy names a problem's guests, and adds the page or the button that does what the problem's command does.
 func (h *hub) addRemedy(entry *Problem, p *problem.Problem) {
 	command := strings.Join(p.Command, " ")
 	switch command {
@@ -82,11 +82,14 @@ func (h *hub) addRemedy(entry *Problem, p *problem.Problem) {
 	case "host":
 		entry.Page, entry.PageLabel = "#/hosting", "See the hosted guests"
 	}
-	g := h.guestOf(p.Subject)
-	if g == nil {
+	guests := h.affectedBy(p.Subject)
+	for _, g := range guests {
+		entry.Guests = append(entry.Guests, g.key())
+	}
+	if len(guests) != 1 {
 		return
 	}
-	entry.Guest = g.key()
+	g := guests[0]
 	switch page, name := "#/guests/"+g.key(), p.Object; command {
 	case "ssh " + name:
 		entry.Page, entry.PageLabel = page+"/terminal", "Go to the terminal"
@@ -107,10 +110,14 @@ func (h *hub) addRemedy(entry *Problem, p *problem.Problem) {
 	}
 }
 
-// guestOf returns nil unless the subject is a guest.
-func (h *hub) guestOf(s problem.Subject) *guest {
+// affectedBy returns the guest that a subject names, or all guests of the deployment that it names.
+func (h *hub) affectedBy(s problem.Subject) []*guest {
 	kind := map[string]*client.Kind{client.Infras.Name: client.Infras, client.EphemeralInfras.Name: client.EphemeralInfras}[s.Kind]
-	return h.guestAt(client.Target{Kind: kind, Name: s.Name}, s.Contract)
+	d := h.deployments[client.Target{Kind: kind, Name: s.Name}]
+	if d == nil {
+		return nil
+	}
+	return slices.DeleteFunc(h.guestsOf(d), func(g *guest) bool { return s.Contract != "" && g.Contract != s.Contract })
 }
 
 // guestAt returns nil if the deployment or its contract does not exist.

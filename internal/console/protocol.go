@@ -61,8 +61,8 @@ type Problem struct {
 	Critical bool   `json:"critical,omitempty"`
 	// Remedy states the deadline, and what to do.
 	Remedy string `json:"remedy,omitempty"`
-	// Guest is the key of the affected guest, if there is one.
-	Guest string `json:"guest,omitempty"`
+	// Guests lists the keys of the affected guests. A problem of a deployment affects all of its guests.
+	Guests []string `json:"guests,omitempty"`
 	// Page is the URL fragment of the screen that has the remedy. PageLabel is the text of the link to it.
 	Page      string `json:"page,omitempty"`
 	PageLabel string `json:"pageLabel,omitempty"`

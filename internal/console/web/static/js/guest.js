@@ -36,7 +36,7 @@ function renderOverview(guest) {
     navigate(guestPath(guest.key, 'terminal'));
     openTerminal(guest);
   };
-  renderProblemList(byId('guest-problems'), live.status?.problems?.filter((problem) => problem.guest === guest.key) ?? []);
+  renderProblemList(byId('guest-problems'), live.status?.problems?.filter((problem) => problem.guests?.includes(guest.key)) ?? []);
   renderLinks(byId('links'), links, true);
   byId('healthy').hidden = !healthy?.rows;
   setText(byId('healthy-title'), `Healthy conditions (${healthy?.rows?.length})`);
@@ -64,7 +64,7 @@ export function renderGuest() {
   setText(byId('guest-name'), guest?.name ?? key.split('/')[1] ?? key);
   renderState(byId('guest-state'), guest ?? { state: '', tone: '' });
   setText(byId('guest-message'), guest ? guest.message : absence);
-  const repeated = live.status?.problems?.some((problem) => problem.guest === key && problem.message === guest?.message);
+  const repeated = live.status?.problems?.some((problem) => problem.guests?.includes(key) && problem.message === guest?.message);
   byId('guest-message').hidden = tab === 'overview' && Boolean(repeated);
   byId('guest-body').hidden = !guest;
   followLog(tab === 'log' ? guest : undefined);

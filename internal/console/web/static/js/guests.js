@@ -93,7 +93,7 @@ function renderGroup(body, [name, guests]) {
 /** The rows already describe the problems, so one line only links to the guests, whose overviews have the remedies. */
 function renderProblemLine() {
   const { problems = [] } = live.status ?? {};
-  const affected = [...new Set(problems.flatMap(({ guest = '' }) => live.guests.get(guest) ?? []))];
+  const affected = [...new Set(problems.flatMap(({ guests = [] }) => guests).flatMap((key) => live.guests.get(key) ?? []))];
   byId('problem-line').hidden = problems.length === 0;
   byId('problem-line').classList.toggle('critical', problems.some(({ critical }) => critical));
   setText(byId('all-problems'), problems.length === 1 ? '1 problem' : `${problems.length} problems`);

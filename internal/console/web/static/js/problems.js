@@ -14,12 +14,12 @@ export function renderProblemList(box, problems) {
     element('h2'), element('p'), element('p', { class: 'remedy' }), element('div', { class: 'command' }),
     element('a', { class: 'button' }), element('div', { class: 'toolbar' }));
   syncChildren(box, problems, ({ key }) => key, create, (node, problem) => {
-    const { title, message, critical = false, remedy, command, actions, guest, page = '', pageLabel } = problem;
+    const { title, message, critical = false, remedy, command, actions, guests, page = '', pageLabel } = problem;
     node.classList.toggle('critical', critical);
     setText(find(node, 'h2'), title);
     setText(find(node, 'p'), message);
     setText(find(node, '.remedy'), remedy);
-    const hasRemedyHere = page || (guest && actions);
+    const hasRemedyHere = page || (guests && actions);
     renderCommand(find(node, '.command'), hasRemedyHere ? '' : command);
     setText(find(node, 'a'), pageLabel);
     find(node, 'a').setAttribute('href', page);

@@ -8,7 +8,7 @@
  * @typedef {{context: string, hasTerminal: boolean, account: string, connection: string, message?: string, denied?: string[],
  *   problems?: Problem[], notes?: Problem[], keptDisks: Table}} Status
  * @typedef {{key: string, title: string, message: string, critical?: boolean, remedy?: string, command?: string,
- *   guest?: string, page?: string, pageLabel?: string, actions?: Action[]}} Problem
+ *   guests?: string[], page?: string, pageLabel?: string, actions?: Action[]}} Problem
  * @typedef {{key: string, uid: string, revision: string, group: string, name: string, state: string, tone: string, message?: string,
  *   host?: string, size?: string, price?: string, endsAt?: string, createdAt: string, links?: Link[], reachable: boolean,
  *   description?: string, power?: Action}} GuestRow
