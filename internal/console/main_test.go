@@ -172,6 +172,12 @@ func (p *page) awaitState(key, state string) GuestRow {
 // stream's end, and also returns the final message.
 func read(t *testing.T, conn *websocket.Conn, want string) (output, end string) {
 	t.Helper()
+	output, c := readWithControl(t, conn, want)
+	return output, c.Message
+}
+
+func readWithControl(t *testing.T, conn *websocket.Conn, want string) (output string, end Control) {
+	t.Helper()
 	beginWait(t, conn)
 	for want == "" || !strings.Contains(output, want) {
 		kind, data, err := conn.ReadMessage()
@@ -182,8 +188,8 @@ func read(t *testing.T, conn *websocket.Conn, want string) (output, end string) 
 			_ = conn.WriteJSON(Control{Type: "ack", Bytes: len(data)}) // The stream may have ended.
 		} else if require.NoError(t, json.Unmarshal(data, &c)); c.Type == "end" {
 			require.Empty(t, want, "the stream ended with %q after %.1000q", c.Message, output)
-			return output, c.Message
+			return output, c
 		}
 	}
-	return output, ""
+	return output, Control{}
 }

@@ -210,26 +210,39 @@ func (s *Server) log(ctx context.Context, r *http.Request, page *socket) error {
 }
 
 func (s *Server) copyLog(ctx context.Context, g *guest, cc *v1alpha1.ComputeContract, out io.Writer) error {
-	if err := guestaccess.CheckLog(cc); err != nil {
+	if !guestaccess.LogInGuest(cc) {
+		stored, err := guestaccess.StoredLog(ctx, s.opts.Contracts, client.DirectGuest{ComputeContract: cc})
+		if err == nil {
+			_, err = out.Write(stored)
+		}
 		return err
 	}
-	if guestaccess.LogInGuest(cc) {
-		return guestaccess.CopyLiveLog(ctx, s.opts.Contracts, cc.Name, out, func(w io.Writer) (bool, error) {
-			conn, err := s.login(ctx, g, "")
-			if err != nil {
-				return true, err
-			}
-			defer conn.Close() //nolint:errcheck // the log has ended
-			if err = conn.Follow(ctx, w); errors.Is(err, guestclient.ErrUnreachable) {
-				return true, failf(http.StatusBadGateway, "the connection to %s was lost", g.Name)
-			}
-			return false, err
+	err := guestaccess.CheckLog(cc)
+	if err == nil {
+		err = guestaccess.CopyLiveLog(ctx, s.opts.Contracts, cc.Name, out, func(w io.Writer) (lost bool, err error) {
+			err = s.followLog(ctx, g, w)
+			return err != nil, err
 		})
 	}
-	stored, err := guestaccess.StoredLog(ctx, s.opts.Contracts, client.DirectGuest{ComputeContract: cc})
+	// The guest can return, or its log can be stored, so the page must try again.
+	if err != nil && explain(err).status == http.StatusUnprocessableEntity {
+		return failf(http.StatusBadGateway, "%v", err)
+	}
+	return err
+}
+
+// followLog copies the log from a guest. It returns an error unless the user data has finished.
+func (s *Server) followLog(ctx context.Context, g *guest, w io.Writer) error {
+	conn, err := s.login(ctx, g, "")
 	if err != nil {
 		return err
 	}
-	_, err = out.Write(stored)
-	return err
+	defer conn.Close() //nolint:errcheck // the log has ended
+	// A shutdown can break the connection, kill the command, or end it without an error.
+	if conn.Follow(ctx, w) == nil {
+		if status, err := conn.Status(ctx); err == nil && status.Finished() {
+			return nil
+		}
+	}
+	return failf(http.StatusBadGateway, "the log of %s was interrupted", g.Name)
 }

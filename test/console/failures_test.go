@@ -91,6 +91,26 @@ func TestLogRecoversFromAnOutage(t *testing.T) {
 	}
 }
 
+// The server stops while the Log tab follows a script, which also stops the local guest. The whole log must appear once without a click.
+func TestLogRecoversFromARestart(t *testing.T) {
+	address, err := testport.Free()
+	require.NoError(t, err)
+	o := testdev.Options{DataDir: t.TempDir(), Port: int(netip.MustParseAddrPort(address).Port())}
+	e := startDev(t, o)
+	e.create("web", "echo first; sleep 600", "--wait=false")
+	e.open(e.dev.Kubeconfig)
+	e.Click("web")
+	e.Click("Log")
+	e.seeIn("#log", "first")
+	e.dev.Stop(t)
+	e.seeIn("#log-status", "Waiting to reconnect")
+
+	e.dev = startDev(t, o).dev
+	e.seeIn("#log-status", "The log is complete")
+	e.seeIn("#log", "is not retried")
+	require.Equal(t, 1, strings.Count(e.Text(), "first"))
+}
+
 // Writes get 403, 504 and 409. Each error must appear where the user has acted, and the guest must remain.
 func TestRefusedWrites(t *testing.T) {
 	e := startDev(t, testdev.Options{})
