@@ -159,19 +159,19 @@ func (h *hub) newRow(g *guest) GuestRow {
 }
 
 // power returns Request, Start or Stop. It returns nil if the user cannot change the guest's power now.
-func (o *Options) power(g *guest) *Action {
+func (h *hub) power(g *guest) *Action {
 	contract := g.d.Declared(g.Contract)
 	switch {
 	case contract == nil || g.d.Meta.DeletionTimestamp != nil:
 		return nil
 	case contract.State == v1alpha1.ContractStaged && g.State == client.StateStaged:
-		return new(o.action(g, "request", ""))
+		return new(h.requestAction(g))
 	case contract.State != v1alpha1.ContractRequested || !g.d.HasGuest(g.Contract), g.State == client.StateSuspended, g.State == client.StateElsewhere:
 		return nil
 	case provision.Start(g.d, contract) != nil:
-		return new(o.action(g, "start", ""))
+		return new(h.action(g, "start", ""))
 	}
-	return new(o.action(g, "stop", ""))
+	return new(h.action(g, "stop", ""))
 }
 
 // guestDetail uses only the mirror, so the overview stays available during an outage.

@@ -29,7 +29,7 @@ func TestGuests(t *testing.T) {
 	dev := testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})
 	for name, run := range map[string]func(*testing.T, *page){
 		"form": testForm, "routes": testRoutes, "terminal": testTerminal, "lifecycle": testLifecycle, "backups": testBackups,
-		"interrupted log": testInterruptedLog, "failed job": testLogOfAFailedJob,
+		"interrupted log": testInterruptedLog, "failed job": testLogOfAFailedJob, "kept disk": testKeptDisk,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

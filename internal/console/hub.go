@@ -193,6 +193,7 @@ func (h *hub) Listed(k *client.Kind, objects []runtime.Object, err error) {
 	switch k {
 	case client.ComputeContracts:
 		clear(h.contracts)
+		signal(h.ended) // The hub may have missed the end of a guest.
 	case client.AtprotoRepos:
 		clear(h.repos)
 	case client.ComputeOffers:
@@ -236,8 +237,8 @@ func (h *hub) store(obj runtime.Object, deleted bool) {
 			h.deleted = append(h.deleted[max(0, len(h.deleted)+1-maxDeleted):], d)
 		}
 	case *v1alpha1.ComputeContract:
-		if old := h.contracts[o.Name]; old != nil && (deleted || o.Status.Phase.Finished() != old.Status.Phase.Finished()) || old == nil && len(h.kept) > 0 {
-			signal(h.ended) // A new contract can take a kept disk.
+		if old := h.contracts[o.Name]; old != nil && (deleted || o.Status.Phase.Finished() != old.Status.Phase.Finished()) {
+			signal(h.ended)
 		}
 		put(h.contracts, o.Name, o, deleted)
 		if owner, known := h.owners[o.Name]; known {
@@ -277,11 +278,11 @@ func (h *hub) refresh(name string) {
 func (h *hub) publish(tick bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.updateProblems(tick) // It can mark rows as outdated.
 	for name := range h.dirty {
 		h.updateRows(name)
 	}
 	clear(h.dirty)
-	h.updateProblems(tick)
 	if status := h.newStatus(); !reflect.DeepEqual(status, h.status) {
 		h.status = status
 	}

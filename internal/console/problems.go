@@ -28,7 +28,7 @@ func (h *hub) updateProblems(tick bool) {
 	if tick && h.problemsDirty || awake.Elapsed(h.problemsAt, now) >= problemInterval {
 		w := h.workspace()
 		h.problems, h.notes = h.newProblems(problem.List(w, now)), h.callouts(problem.Notes(w, now))
-		h.keptTable = h.newKeptTable(now)
+		h.updateKeptDisks(now)
 		h.problemsAt, h.problemsDirty = now, false
 		h.hostingDirty = true // The ages of hosted guests also change with time alone.
 	}

@@ -65,6 +65,8 @@ func newMockAPI(t *testing.T) *mockAPI {
 					return
 				}
 			}
+		case r.URL.Query().Has("kept"):
+			fmt.Fprintf(w, `{"kept":[%s]}`, items)
 		case strings.HasSuffix(resource, "s"):
 			fmt.Fprintf(w, `{"items":[%s]}`, items)
 		default:

@@ -5,16 +5,19 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/client/undelete"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -24,6 +27,49 @@ const (
 	undeleteTimeout = 15 * time.Minute
 	undeleteWarning = "This starts the guest from its kept disk, at the host's current price. Deleted share links do not return."
 )
+
+// undeletes reports whether a ComputeContract has the disk of an award through an undelete, or is about to get it.
+func undeletes(cc *v1alpha1.ComputeContract, award string) bool {
+	if a := cc.Status.Attempt; a == nil || a.Undelete == nil || cc.Status.Phase.Finished() {
+		return false
+	}
+	creator, _ := recovery.ParseKey(award)
+	return string(creator) == cc.Status.AuthorityID
+}
+
+// updateKeptDisks recomputes the table of kept disks. It drops the disks that are being undeleted,
+// because the API lists them until their new awards are published.
+func (h *hub) updateKeptDisks(now time.Time) {
+	for _, cc := range h.contracts {
+		h.kept = slices.DeleteFunc(h.kept, func(d undelete.KeptDisk) bool { return undeletes(cc, d.Key) })
+	}
+	table := h.newKeptTable(now)
+	if reflect.DeepEqual(table, h.keptTable) {
+		return
+	}
+	h.epoch++
+	for _, row := range slices.Concat(h.keptTable.Rows, table.Rows) { // The button Request depends on these rows.
+		if t, _, err := parseKey(row.Actions[0].Key); err == nil {
+			h.dirty.Insert(t.Name)
+		}
+	}
+	h.keptTable = table
+}
+
+// requestAction returns the button Request. If the contract has a kept disk, the user must choose in a dialog.
+func (h *hub) requestAction(g *guest) Action {
+	a := h.action(g, "request", "")
+	if !slices.ContainsFunc(h.keptTable.Rows, func(r Row) bool { return r.Actions[0].Key == a.Key }) {
+		return a
+	}
+	disk := "an empty disk"
+	if g.d.HasData(g.Contract) {
+		disk = "a new disk, which has only the data of a backup"
+	}
+	a.Title = text("Request " + g.Name)
+	a.Warning = "A host keeps the disk of an earlier guest. Request starts a guest with " + disk + ". To use the kept disk, choose Undelete."
+	return a
+}
 
 // newKeptTable returns one row for each kept disk, newest first.
 func (h *hub) newKeptTable(now time.Time) Table {
@@ -97,6 +143,9 @@ func (s *Server) undelete(request *http.Request, r *ActionRequest) (*Result, err
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkNotUndeleted(ctx, o.Award); err != nil {
+		return nil, err
+	}
 	var messages strings.Builder
 	o.Messages = &messages
 	if _, _, err := undelete.Run(ctx, s.opts.Client, o); err != nil {
@@ -108,6 +157,20 @@ func (s *Server) undelete(request *http.Request, r *ActionRequest) (*Result, err
 		}
 	}
 	return &Result{Message: text("The return of " + keptName(o.Target, o.Contract) + " was requested."), Warnings: warningsOf(ctx)}, nil
+}
+
+// checkNotUndeleted refuses the button of an outdated row, which would do nothing, or end the guest that has just returned.
+func (s *Server) checkNotUndeleted(ctx context.Context, award string) error {
+	list, err := s.opts.Contracts.FailFast().API.ComputeContracts().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	for i := range list.Items {
+		if cc := &list.Items[i]; undeletes(cc, award) && !cc.Spec.Release {
+			return failf(http.StatusConflict, "the disk has already been undeleted, so nothing was changed: check the list of guests")
+		}
+	}
+	return nil
 }
 
 // undeleteOptions checks a request. It allows the end of a current guest only if the user has typed that guest's name.

@@ -118,6 +118,10 @@ func TestStagedGuestShowsItsDescriptionAndCanBeRequested(t *testing.T) {
 	e.Click("web")
 	e.seeIn("#guest-state", "Staged")
 	e.seeIn("#guest-tables", "An <b>edited</b> text")
+	e.seeIn("#guest-disks", "Kept until")
+	e.Click("Guests")
+	e.Click("Request web")
+	e.seeIn("#dialog-warning", "an empty disk")
 	e.Click("Request")
-	e.seeIn("#guest-state", "Running")
+	e.seeIn(state("web"), "Running")
 }

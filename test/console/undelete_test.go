@@ -115,3 +115,30 @@ func TestUndeleteADiskWithoutAName(t *testing.T) {
 	e.seeIn("#notice", "The return of found")
 	e.awaitFile("found", "/root/file", "kept")
 }
+
+// A guest is staged, and later deleted. The dialog of Request, and the page of the deleted guest, must each lead to its disk.
+func TestKeptDiskIsOfferedWhereItsGuestWas(t *testing.T) {
+	e := startDev(t, testdev.Options{})
+	e.infra("create", "web")
+	e.infra("ssh", "web", "--", "echo kept >/root/file")
+	e.infra("stage", "web", "--yes")
+	e.open(e.dev.Kubeconfig)
+	e.See("Undelete a guest")
+	e.Click("Request web")
+	e.AuditLayouts("request-kept")
+	e.Click("Undelete")
+	e.seeIn("#dialog-title", "Undelete web")
+	e.Click("Undelete")
+	e.awaitFile("web", "/root/file", "kept")
+	e.Wait("document.querySelector('#undelete').hidden")
+
+	e.Click("web")
+	e.infra("delete", "web", "--yes")
+	e.See("does not contain this guest", "Kept until")
+	e.AuditLayouts("deleted-guest")
+	e.Click("Undelete web")
+	e.Click("Undelete")
+	e.seeIn("#guest-state", "Running")
+	e.awaitFile("web", "/root/file", "kept")
+	e.Wait("!document.querySelector('#guest-disks table').checkVisibility()")
+}

@@ -2,7 +2,7 @@
 
 import { asRequestError, request } from './api.js';
 import { byId, element, setEnabled, setText, syncChildren } from './dom.js';
-import { isLive } from './live.js';
+import { isLive, keptDisksOf } from './live.js';
 import { renderCommand, showNotice } from './widgets.js';
 
 /** @import { Action, ActionRequest, Result } from './protocol.js' */
@@ -78,6 +78,9 @@ function openDialog(action, subject) {
   setText(byId('dialog-submit'), action.label);
   byId('dialog-submit').className = action.confirm ? 'danger' : 'primary';
   renderCommand(byId('dialog-command'), action.command);
+  const undelete = action.verb === 'request' ? keptDisksOf(action.key)[0]?.actions?.[0] : undefined;
+  byId('dialog-undelete').hidden = !undelete;
+  byId('dialog-undelete').onclick = () => undelete && openDialog(undelete, subject);
   byId('dialog-form').onsubmit = (event) => {
     event.preventDefault();
     const mistake = (action.input && !value.value.trim() && `Fill in the field "${action.input}".`) ||
@@ -89,7 +92,7 @@ function openDialog(action, subject) {
     post(action, { value: action.input ? value.value.trim() : action.value, ...typed });
   };
   Object.assign(dialog.dataset, { action: identity(action), guest: action.key });
-  dialog.showModal();
+  if (!dialog.open) dialog.showModal();
   renderDialog();
   (fields[0]?.control ?? byId('dialog-cancel')).focus();
 }

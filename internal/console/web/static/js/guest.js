@@ -4,7 +4,7 @@ import { renderActions } from './actions.js';
 import { guestQuery } from './api.js';
 import { byId, setEnabled, setText } from './dom.js';
 import { renderLinks } from './links.js';
-import { isLive, live } from './live.js';
+import { isLive, keptDisksOf, live } from './live.js';
 import { followLog } from './log.js';
 import { renderProblemList } from './problems.js';
 import { Resource } from './resource.js';
@@ -66,6 +66,8 @@ export function renderGuest() {
   setText(byId('guest-message'), guest ? guest.message : absence);
   const repeated = live.status?.problems?.some((problem) => problem.guests?.includes(key) && problem.message === guest?.message);
   byId('guest-message').hidden = tab === 'overview' && Boolean(repeated);
+  const disks = live.status && (!guest || tab === 'overview') ? [{ ...live.status.keptDisks, rows: keptDisksOf(key) }] : [];
+  renderTables(byId('guest-disks'), disks);
   byId('guest-body').hidden = !guest;
   followLog(tab === 'log' ? guest : undefined);
   followUsage(tab === 'overview' ? guest : undefined);

@@ -22,6 +22,10 @@ export const live = {
 /** Reports whether the data is current. Otherwise, the page disables actions. */
 export const isLive = () => live.link === 'open' && live.status?.connection === 'live';
 
+/** Returns the kept disks that a contract can get without the end of a guest, newest first. @param {GuestRow['key']} key */
+export const keptDisksOf = (key) =>
+  live.status?.keptDisks.rows?.filter(({ actions }) => actions?.some((a) => a.key === key && !a.confirm)) ?? [];
+
 /** @param {Update} update */
 function apply({ reset, guests = [], removed = [], status, hosting }) {
   // Many simultaneous changes would flood a screen reader.
