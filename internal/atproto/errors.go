@@ -62,6 +62,10 @@ var (
 	errOversized = fmt.Errorf("%w: it exceeds the size limit", ErrBadData)
 )
 
+// CauseRateLimited is the cause in the status of an API error that stands for ErrRateLimited. The API server also answers
+// with 429 if it is busy itself.
+const CauseRateLimited = "AccountRateLimited"
+
 // RateLimitError reports when a rate limit resets. It matches ErrRateLimited.
 type RateLimitError struct {
 	// Host is the PDS to which the limit applies.

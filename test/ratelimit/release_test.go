@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
@@ -141,7 +141,7 @@ func TestEveryGuestCanBeReleased(t *testing.T) {
 	must(t, err)
 	testwait.Until(t, "the rate limit on the rfp", func() error {
 		c, err := api.ComputeContracts().Get(ctx, unpublished.Name, metav1.GetOptions{})
-		if err == nil && !meta.IsStatusConditionFalse(c.Status.Conditions, v1alpha1.ConditionRecordsWritable) {
+		if err == nil && compute.Reason(c, v1alpha1.ConditionRecordsWritable) != v1alpha1.ReasonRepoRateLimited {
 			return fmt.Errorf("conditions %+v", c.Status.Conditions)
 		}
 		return err

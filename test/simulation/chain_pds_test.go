@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
+	"socialweb.computer/infra-apiserver/internal/testutil/testlimit"
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
@@ -93,7 +94,7 @@ func (p *pds) charge(w reserve.Write) error {
 		ledger.Record(key, r.Value)
 	}
 	if p.points < w.Cost() || !reserve.Allow(reserve.Window{Limit: hourlyPoints, Left: p.points}, &ledger, w) {
-		return apierrors.NewTooManyRequests("the write budget is exhausted", int(p.resetAt.Sub(p.now).Seconds()))
+		return testlimit.Exceeded(int(p.resetAt.Sub(p.now).Seconds()))
 	}
 	p.points -= w.Cost()
 	return nil

@@ -63,7 +63,7 @@ func (r *offerReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.Comp
 	if next := r.Clock.Now().Add(r.AccountInterval); r.AccountInterval > 0 && next.Before(requeueAt) {
 		requeueAt = next
 	}
-	if o != nil && apierrors.IsTooManyRequests(err) {
+	if o != nil && apierrors.HasStatusCause(err, atproto.CauseRateLimited) {
 		err = cmp.Or(r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) { setReady(s, o, false, reasonRateLimited, messageRateLimited) }), err)
 	}
 	return requeueAt, err

@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/testutil/testlimit"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -108,7 +109,7 @@ func (in *installation) ready(keys ...Key) metav1.Condition {
 	return readyCondition(in.offers["offer"])
 }
 
-var errLimited = apierrors.NewTooManyRequests("no write points", 3000)
+var errLimited = testlimit.Exceeded(3000)
 
 func TestReleaseNeedsNothingOfTheOffer(t *testing.T) {
 	for name, fault := range map[string]func(*installation){
@@ -133,6 +134,10 @@ func TestRateLimitBecomesACondition(t *testing.T) {
 	in := newInstallation(t, false)
 	in.offers["offer"].Spec.Address = "new.test"
 	for _, keys := range [][]Key{nil, {guestKey}} { // first the offering is refused, then a receipt
+		in.account.writeErr = apierrors.NewTooManyRequests("too many concurrent writes", 1)
+		if c := in.ready(keys...); c.Reason == reasonRateLimited {
+			t.Errorf("%v: a busy server is blamed on the PDS: %+v", keys, c)
+		}
 		in.account.writeErr = errLimited
 		if c := in.ready(keys...); c.Reason != reasonRateLimited || in.ready(keys...) != c {
 			t.Errorf("%v: want a stable RateLimited, got %+v", keys, c)

@@ -34,11 +34,10 @@ func (r *requestReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.Co
 	if err == nil || ctx.Err() != nil || apierrors.IsConflict(err) {
 		return requeueAt, err
 	}
-	limited := apierrors.IsTooManyRequests(err)
-	if limited {
+	if apierrors.HasStatusCause(err, atproto.CauseRateLimited) {
 		r.report(k, reasonRateLimited)
 	}
-	if stopped := r.stopIfReleased(ctx, k, o) == nil; !stopped && limited {
+	if stopped := r.stopIfReleased(ctx, k, o) == nil; !stopped && apierrors.IsTooManyRequests(err) {
 		// The Retry-After delay of a 429 can be an hour. Retry sooner, so that a release is not
 		// missed for that long.
 		return r.backoff.between(k, r.Clock.Now(), time.Second, maxOutageBackoff), nil

@@ -28,6 +28,7 @@ type candidate struct {
 
 // choose awards a bid, or reports why none can be awarded.
 func (d *decider) choose() {
+	d.notePublication()
 	var open []candidate
 	considered := d.earlierFailures()
 	for _, b := range d.Bids {
@@ -58,6 +59,10 @@ func (d *decider) choose() {
 	}
 	if len(open) > 0 {
 		d.requeueBy(started.Add(bidWindow))
+		return
+	}
+	if d.Early && !d.Now.Before(started.Add(bidWindow)) {
+		d.requeueBy(d.Now) // The window has ended during the observation, which cannot explain a missing bid.
 		return
 	}
 	limit := d.readyDeadline(d.a.StartedAt.Time)
@@ -175,11 +180,11 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 				no, hopeless = "your own offer is full: "+d.OwnShortage+"; delete a guest, or raise that key (standalone: with setup --capacity, or under offer in the configuration)", false
 			}
 			if no == "" && did == d.a.DID {
-				no, hopeless = "it has not bid: your own offer may be out of capacity (see kubectl infra host, and ask for a smaller guest), "+
+				no, hopeless = "it has not bid: your own offer may be busy or out of capacity (see kubectl infra host, and ask for a smaller guest), "+
 					"or may not list your account among its requesters", false
 			}
 			if no == "" {
-				no, hopeless = "it has not bid: it may be out of capacity, or may not accept requests from "+d.a.DID, false
+				no, hopeless = "it has not bid: it may be busy or out of capacity, or may not accept requests from "+d.a.DID, false
 			}
 			reasons = append(reasons, did+": "+no)
 		}

@@ -138,7 +138,7 @@ func TestNobodyBids(t *testing.T) {
 			"it costs 1 EUR/hour, but the limit is 0.05 EUR/hour (--max-price; standalone: request.maxPrice)", true},
 		"unavailable": {spec, &socialweb.MarketOffering{Images: debian, Unavailable: new("full\u009b")}, `it cannot start guests now: "full\u009b"`, false},
 		"ephemeral":   {spec, &socialweb.MarketOffering{Images: debian, Unavailable: new("full")}, `it cannot start guests now: full`, true},
-		"no capacity": {spec, &socialweb.MarketOffering{Images: debian}, "it has not bid: it may be out of capacity, or may not accept requests from " + us, false},
+		"no capacity": {spec, &socialweb.MarketOffering{Images: debian}, "it has not bid: it may be busy or out of capacity, or may not accept requests from " + us, false},
 	} {
 		s := newScenario(t, &c.spec, ann)
 		if name == "ephemeral" {

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
@@ -84,8 +85,10 @@ func (d *decider) reportHealth() {
 	switch {
 	case d.ReadOnly:
 		reason, why = v1alpha1.ReasonRepoNotWritable, "has no write access; check its spec.access, credentials and conditions"
-	case apierrors.IsTooManyRequests(d.WriteErr):
+	case apierrors.HasStatusCause(d.WriteErr, atproto.CauseRateLimited):
 		reason, why = v1alpha1.ReasonRepoRateLimited, "is rate-limited; the requester retries when the limit resets"
+	case apierrors.IsTooManyRequests(d.WriteErr):
+		reason, why = v1alpha1.ReasonServerBusy, "waits for the API server, which is busy with other requests; the requester retries shortly"
 	case d.WriteErr != nil:
 		reason, why = v1alpha1.ReasonRepoUnavailable, "is unavailable; check its PDS, its conditions and the requester's log"
 	default:
@@ -181,6 +184,17 @@ func (d *decider) timeoutStart(t time.Time) time.Time {
 		t = later(t, c.LastTransitionTime.Time)
 	}
 	return later(t, d.AwakeSince)
+}
+
+// notePublication restarts the timeouts if the rfp has waited for its turn to be written for all the time
+// that bidders have to answer. After the request's own timeout, a new attempt follows instead.
+func (d *decider) notePublication() {
+	const kind = v1alpha1.ConditionRecordsWritable
+	began := d.a.StartedAt.Time
+	if d.Late && !d.Now.Before(d.timeoutStart(began).Add(bidWindow)) && d.Now.Before(d.readyDeadline(began)) {
+		meta.RemoveStatusCondition(&d.status.Conditions, kind)
+		d.setCondition(kind, metav1.ConditionTrue, v1alpha1.ReasonRecordsWritable, "")
+	}
 }
 
 // awardDelayed reports whether the records were unwritable after the bid was chosen.

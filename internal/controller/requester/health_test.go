@@ -1,18 +1,23 @@
 package requester
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/testutil/testlimit"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -33,7 +38,8 @@ func TestUnwritableRecordsPauseTimeouts(t *testing.T) {
 	}
 	for record, begin := range map[string]func(*testing.T) *scenario{"rfp": requesting, "award": awarded, "release": releasing} {
 		for reason, failure := range map[string]error{
-			v1alpha1.ReasonRepoRateLimited: apierrors.NewTooManyRequests("limit", 600),
+			v1alpha1.ReasonRepoRateLimited: testlimit.Exceeded(600),
+			v1alpha1.ReasonServerBusy:      apierrors.NewTooManyRequests("too many concurrent writes", 1),
 			v1alpha1.ReasonRepoUnavailable: apierrors.NewServiceUnavailable("down"),
 		} {
 			t.Run(record+"/"+reason, func(t *testing.T) {
@@ -61,10 +67,43 @@ func TestUnwritableRecordsPauseTimeouts(t *testing.T) {
 	}
 }
 
+// In a burst, the rfp waits for other writes. The bidder must get its whole window after that.
+func TestBidWindowStartsWithThePublication(t *testing.T) {
+	const published = 20 * time.Second
+	s := requesting(t)
+	w := newScenarioEnv(s)
+	for _, step := range []struct {
+		at   time.Duration
+		want string
+	}{{published, v1alpha1.ReasonAsking}, {published + time.Second, v1alpha1.ReasonAsking}, {published + bidWindow, v1alpha1.ReasonNoBid}} {
+		require.NoError(t, w.reconcileAt(step.at))
+		require.Equal(t, step.want, compute.Reason(s.Contract, v1alpha1.ConditionBidderFound), step.at)
+	}
+}
+
+// slowBidder has no records. Each read of its account takes a second.
+type slowBidder struct{ *scenarioEnv }
+
+func (b slowBidder) ReadEach(context.Context, []string, atproto.Key) (map[string]*atproto.Record, map[string]error) {
+	b.clock.SetTime(b.clock.Now().Add(time.Second))
+	return map[string]*atproto.Record{ann: nil}, nil
+}
+
+func TestAnOfferingThatWasNotReadIsNotCalledUnavailable(t *testing.T) {
+	s := requesting(t)
+	w := newScenarioEnv(s)
+	w.r.Remote = slowBidder{w}
+	for _, at := range []time.Duration{0, bidWindow - time.Second/2, bidWindow + time.Second} {
+		require.NoError(t, w.reconcileAt(at))
+		require.NotContains(t, s.Contract.Status.Message, offeringUnavailable, at)
+	}
+	require.Contains(t, s.Contract.Status.Message, noOffering)
+}
+
 func TestBidWithdrawnDuringRateLimitIsNotAFailure(t *testing.T) {
 	s := awarded(t)
 	w := newScenarioEnv(s)
-	w.repo.err = apierrors.NewTooManyRequests("limit", 3600)
+	w.repo.err = testlimit.Exceeded(3600)
 	_ = w.reconcileAt(0)
 	w.repo.err, s.Bids = nil, nil
 	err := w.reconcileAt(time.Hour)
@@ -117,7 +156,7 @@ func TestPrivateBidderNamesTheFlag(t *testing.T) {
 	s := requesting(t)
 	w := newScenarioEnv(s)
 	w.r.AddressRefused = func(did string) bool { return did == ann }
-	if err := w.reconcileAt(bidWindow); err != nil || !strings.Contains(s.Contract.Status.Message, "--allow-private-pds") {
+	if err := errors.Join(w.reconcileAt(0), w.reconcileAt(bidWindow)); err != nil || !strings.Contains(s.Contract.Status.Message, "--allow-private-pds") {
 		t.Errorf("got %q, %v, want a message that names --allow-private-pds", s.Contract.Status.Message, err)
 	}
 }

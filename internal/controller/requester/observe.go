@@ -173,7 +173,7 @@ func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.Comput
 		}
 	}
 	var hosts []string
-	if !s.Now.Before(a.StartedAt.Add(bidWindow)) {
+	if s.Early = s.Now.Before(a.StartedAt.Add(bidWindow)); !s.Early {
 		hosts = silent
 	}
 	if r.OwnShortage != nil && slices.Contains(hosts, a.DID) {

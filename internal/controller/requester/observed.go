@@ -44,6 +44,8 @@ type Observed struct {
 	// such record. The map normally covers only the bidders that have not bid. If the contract
 	// requires a feature, the map also covers the other bidders.
 	Offerings map[string]*socialweb.MarketOffering
+	// Early is true if the bids were read during bidWindow, so Offerings lacks the bidders that have not bid.
+	Early bool
 	// Receipt is the winner's receipt. If it is nil, ReceiptRead shows whether the receipt is
 	// absent or could not be read.
 	Receipt *Receipt

@@ -62,11 +62,11 @@ func (o objects) obstacles() []Obstacle {
 	return sorted
 }
 
-// failure returns the first of an object's conditions that is False, or nil. A rate limit ends by itself.
+// failure returns the first of an object's conditions that is False, or nil. A rate limit and a busy server pass by themselves.
 func failure(o *item, kinds ...string) *metav1.Condition {
 	for _, kind := range kinds {
 		c := meta.FindStatusCondition(o.Status.Conditions, kind)
-		if c != nil && c.Status == metav1.ConditionFalse && c.Reason != v1alpha1.ReasonRepoRateLimited {
+		if c != nil && c.Status == metav1.ConditionFalse && c.Reason != v1alpha1.ReasonRepoRateLimited && c.Reason != v1alpha1.ReasonServerBusy {
 			return c
 		}
 	}

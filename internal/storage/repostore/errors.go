@@ -98,7 +98,9 @@ func ToAPIError(err error, gr schema.GroupResource, name string) error {
 	case errors.Is(err, ErrAccess):
 		return apierrors.NewForbidden(gr, name, err)
 	case errors.Is(err, atproto.ErrRateLimited):
-		return apierrors.NewTooManyRequests(err.Error(), seconds(atproto.RetryAfter(err)))
+		limited := apierrors.NewTooManyRequests(err.Error(), seconds(atproto.RetryAfter(err)))
+		limited.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: atproto.CauseRateLimited}}
+		return limited
 	case errors.Is(err, atproto.ErrUnknownOutcome), errors.Is(err, context.DeadlineExceeded):
 		return apierrors.NewTimeoutError(err.Error(), seconds(retryAfter))
 	case errors.Is(err, objectdb.ErrOverLimit):

@@ -12,7 +12,7 @@ const (
 	ConditionGuestBooted = "GuestBooted"
 	// ConditionRecordsWritable is False while the requester cannot write the contract's market
 	// records. During that time, the guest can be neither requested nor released. The condition is
-	// absent until the first failure. Timeouts restart when the condition becomes True.
+	// absent until the first failed or late write. Timeouts restart when the condition becomes True.
 	ConditionRecordsWritable = "RecordsWritable"
 	// ConditionPeersCurrent is False while the requester cannot update the guest's list of peers. It is
 	// absent otherwise.
@@ -53,6 +53,8 @@ const (
 	ReasonRecordsWritable = "RecordsWritable"
 	// ReasonRepoRateLimited is a reason for RecordsWritable=False: the account is rate-limited.
 	ReasonRepoRateLimited = "RateLimited"
+	// ReasonServerBusy is a reason for RecordsWritable=False: the API server has more requests than it can serve.
+	ReasonServerBusy = "ServerBusy"
 	// ReasonRepoNotWritable is a reason for RecordsWritable=False: the AtprotoRepo is missing or has no
 	// write access.
 	ReasonRepoNotWritable = "RepoNotWritable"
