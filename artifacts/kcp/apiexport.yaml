@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-9c3c28c7.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-36eb1e95.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-0f82dfed.infras.socialweb.computer
+    schema: v1alpha1-e2c49ede.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -32,8 +33,26 @@ func conditionReference() string {
 		}
 		fmt.Fprintf(&page, "| %s |\n", strings.Join([]string{selection(&r.When), r.Owner, readiness(r), r.Health, string(r.State), strings.TrimPrefix(r.Names+": "+problem(r), ": "), remedy(r)}, " | "))
 	}
+	page.WriteString(causesIntro)
+	for _, c := range fault.Causes {
+		rule := &fault.Rule{Problem: c.Problem}
+		name := strings.TrimSuffix(cmp.Or(c.Names, c.Name)+": "+string(c.Severity), c.Name+": ")
+		fmt.Fprintf(&page, "| %s |\n", strings.Join([]string{c.Name, c.Sentence, courses[c.Course], name, remedy(rule)}, " | "))
+	}
 	return page.String()
 }
+
+const causesIntro = `
+## Causes
+
+A contract whose [verdict](../manifests.md#verdicts) is not Reached has a cause in its entry of ` + "`status.states`" + `. The cause can also be a reason from the table above.
+*Commands* says what ` + "`create`, `move`" + ` and the like do while the verdict is Waiting. They always fail if it is Failed.
+
+| Cause | Start of the message | Commands | Problem | Remedy |
+|---|---|---|---|---|
+`
+
+var courses = map[fault.Course]string{fault.MayPass: "Show it", fault.Normal: "Show the step", fault.NeedsUser: "Fail after 5 s", fault.Final: "Fail at once"}
 
 func selection(w *fault.When) string {
 	text := strings.TrimSuffix(w.Condition+"="+string(w.Status), "=")
@@ -50,7 +69,7 @@ func selection(w *fault.When) string {
 
 func readiness(r *fault.Rule) string {
 	switch {
-	case r.Unready == "":
+	case !r.Unready:
 		return ""
 	case r.DeploymentOnly:
 		return "Deployment"

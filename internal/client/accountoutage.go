@@ -11,7 +11,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/internal/util/sleep"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -24,15 +23,6 @@ const outageProbeTimeout = 3 * time.Second
 
 // conditionDelay is twice the interval in which the server updates the conditions of an AtprotoRepo.
 const conditionDelay = 2 * time.Second
-
-// RecordsObstacle says why the records of a ComputeContract cannot be written, or returns "". The contract may be nil.
-func RecordsObstacle(cc *v1alpha1.ComputeContract) string {
-	failure := compute.Condition(cc, v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse)
-	if failure == nil {
-		return ""
-	}
-	return "the requester " + printable.Line(failure.Message)
-}
 
 // outageReported reports whether an AtprotoRepo or one of its ComputeContracts has noticed an outage. It ignores what it cannot read.
 func (c *Client) outageReported(ctx context.Context, name string) bool {
@@ -84,5 +74,5 @@ func (c *Client) outageContinues(ctx context.Context, name string) bool {
 
 // MoveUnderWay reports whether a contract has a replacement, other than one that cannot get a guest until an outage has ended.
 func (p *GuestPair) MoveUnderWay() bool {
-	return p.Next != nil && (view.GuestExists(p.Next) || RecordsObstacle(p.Next) == "")
+	return p.Next != nil && (view.GuestExists(p.Next) || compute.Condition(p.Next, v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse) == nil)
 }

@@ -137,12 +137,14 @@ func TestPendingStopCanBeWithdrawnWithoutThePDS(t *testing.T) {
 
 func TestWaitsNameThePDS(t *testing.T) {
 	w := newOutageWorld(t)
-	w.Current.Spec.RestartToken = "again"
-	w.Current.Status.Conditions = client.Failing(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRepoUnavailable)
-	w.Current.Status.Conditions[0].Message = "cannot reach the PDS"
+	w.Deployment.Status.Contracts = []v1alpha1.ContractStatus{{Name: "db", Phase: v1alpha1.ContractPhaseDeployed}}
+	w.Deployment.Status.States = []v1alpha1.GuestStatus{{
+		Contract: "db", Verdict: v1alpha1.VerdictWaiting, Cause: v1alpha1.ReasonRepoUnavailable, Step: v1alpha1.StepChangingPower, Message: "cannot reach the PDS",
+	}}
 	for name, await := range map[string]func(context.Context, func(string)) error{
 		"power": func(ctx context.Context, show func(string)) error {
-			return provision.AwaitPower(ctx, w.client, "current", w.Current.Spec.Power(), show)
+			_, err := provision.AwaitPower(ctx, w.client, w.DeclaredGuest, show)
+			return err
 		},
 		"replacement": func(ctx context.Context, show func(string)) error {
 			w.down.Store(false) // The change is saved, but the requester has not reached the PDS yet.

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -39,8 +38,6 @@ type Client struct {
 	failFast bool
 	// cached makes Get and Each read the server's cache. See ReadOrUseCache.
 	cached bool
-	// blockedTimeout replaces the constant of the same name in tests.
-	blockedTimeout time.Duration
 }
 
 // Dialer opens a TCP connection.

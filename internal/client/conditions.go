@@ -33,7 +33,7 @@ var healthyStatus = map[string]metav1.ConditionStatus{
 }
 
 // expectedReasons are the reasons of Ready that need no attention, or that ContractsCurrent reports as well.
-var expectedReasons = []string{v1alpha1.ReasonJobRunning, v1alpha1.ReasonReplacing, v1alpha1.ReasonReplacementFailed, "Changed"}
+var expectedReasons = []string{v1alpha1.ReasonJobRunning, v1alpha1.ReasonReplacing, v1alpha1.ConditionMoving, v1alpha1.ReasonReplacementFailed, fault.ReasonChanged}
 
 // Problems returns the conditions that require attention. It ignores unknown condition types.
 func Problems(conditions []metav1.Condition) []metav1.Condition {

@@ -40,6 +40,6 @@ func TestInterruptedWait(t *testing.T) {
 	defer server.Close()
 	c, err := New(&rest.Config{Host: server.URL})
 	require.NoError(t, err)
-	_, err = c.FollowGuest(ctx, MovingPair().DeclaredGuest, &DataOptions{Contracts: c}, nil)
+	_, err = c.AwaitEntry(ctx, MovingPair().DeclaredGuest, Quiet(), UntilReady)
 	require.ErrorContains(t, err, "the operation continues")
 }

@@ -32,6 +32,9 @@ type DataOptions struct {
 	Ask func(consequences string) bool
 }
 
+// Quiet returns options with which AwaitEntry reports nothing.
+func Quiet() *DataOptions { return &DataOptions{Report: func(Progress) {}} }
+
 // IsDryRun reports whether the operation must change nothing.
 func (o *DataOptions) IsDryRun() bool { return o.DryRun == "client" || o.DryRun == "server" }
 

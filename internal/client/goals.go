@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,8 @@ type Goal struct {
 	// Custom is optional. If it is set, it decides whether the goal is reached, and the phase is
 	// ignored. It is called each time the deployment changes.
 	Custom func(*Deployment) (reached bool, err error)
+	// Observe is optional, and is also called while the deployment does not change.
+	Observe func(context.Context, *Deployment)
 }
 
 // These lists contain the phases that a goal can name.

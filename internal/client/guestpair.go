@@ -41,6 +41,14 @@ func (c *Client) Pair(ctx context.Context, g DeclaredGuest) (p *GuestPair, err e
 	return p, err
 }
 
+// CachedPair is like Pair, but first reads the deployment again from the server's cache. The last argument serves the ComputeContracts.
+func (c *Client) CachedPair(ctx context.Context, g DeclaredGuest, contracts *Client) (p *GuestPair, err error) {
+	if g.Deployment, err = c.cachedDeployment(ctx, g.Deployment); err != nil {
+		return nil, err
+	}
+	return contracts.Pair(ctx, g)
+}
+
 // DeclaredPair is like Pair, but fails if the deployment does not declare the contract.
 func (c *Client) DeclaredPair(ctx context.Context, g DeclaredGuest) (*GuestPair, error) {
 	if g.Deployment.Declared(g.Contract) == nil {
@@ -58,6 +66,20 @@ func (p *GuestPair) Running() bool {
 func (p *GuestPair) WantsGuest() bool {
 	return p.Spec != nil && p.Spec.State == v1alpha1.ContractRequested && p.Deployment.Meta.DeletionTimestamp == nil &&
 		p.Deployment.PhaseOf(p.Contract) != v1alpha1.ContractPhaseReleased && !view.HasEnded(p.Deployment)
+}
+
+// Unavailable returns an error if the requester cannot reach a guest to back it up.
+func (g DeclaredGuest) Unavailable(cc *v1alpha1.ComputeContract) error {
+	switch {
+	case compute.Suspended(cc):
+		return fmt.Errorf("only a running guest can be backed up: %w", StoppedError(cc))
+	case compute.Stopped(cc):
+		return fmt.Errorf("only a running guest can be backed up, so run `kubectl infra start %s` first: the guest is stopped", g.Args())
+	case compute.Unreachable(cc):
+		return fmt.Errorf("the guest does not answer SSH, so it cannot be backed up: run `kubectl infra restart %s`; to give up the changes "+
+			"since the last backup, run `kubectl infra stage %[1]s --skip-backup`, and request the contract again", g.Args())
+	}
+	return nil
 }
 
 // Remembered returns what the deployment's status remembers of the contract's backups.

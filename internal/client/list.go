@@ -30,12 +30,12 @@ const (
 
 // GuestList is a snapshot of the deployments of both kinds and of their ComputeContracts.
 type GuestList struct {
-	// ContractsErr explains why the ComputeContracts are missing. The summaries then have no price.
-	ContractsErr error
-
 	deployments map[Target]*Deployment
 	contracts   map[string]*v1alpha1.ComputeContract
 	sources     []listSource
+	refs        []Reference
+	// named is true if the deployments were read by their names, so that they must be polled.
+	named bool
 }
 
 // listSource is a kind that was listed, and the version from which a watch continues.
@@ -46,9 +46,10 @@ type listSource struct {
 }
 
 // ListGuests lists each kind once, regardless of the number of guests. The argument "contracts" is
-// the client for the cluster that serves ComputeContracts. An outage is an error.
-func (c *Client) ListGuests(ctx context.Context, contracts *Client) (*GuestList, error) {
-	l := &GuestList{deployments: map[Target]*Deployment{}, contracts: map[string]*v1alpha1.ComputeContract{}}
+// the client for the cluster that serves ComputeContracts. An outage is an error. If the user may not list a kind of
+// deployments, it reads only those that the references name.
+func (c *Client) ListGuests(ctx context.Context, contracts *Client, refs ...Reference) (*GuestList, error) {
+	l := &GuestList{deployments: map[Target]*Deployment{}, contracts: map[string]*v1alpha1.ComputeContract{}, refs: refs}
 	for _, s := range []listSource{{client: c, kind: Infras}, {client: c, kind: EphemeralInfras}, {client: contracts, kind: ComputeContracts}} {
 		var err error
 		s.resourceVersion, err = s.client.each(ctx, s.kind, metav1.ListOptions{}, func(obj runtime.Object) {
@@ -56,12 +57,21 @@ func (c *Client) ListGuests(ctx context.Context, contracts *Client) (*GuestList,
 		})
 		switch {
 		case s.kind == ComputeContracts && (apierrors.IsNotFound(err) || apierrors.IsForbidden(err)):
-			l.ContractsErr = err
+			// The summaries then show the size and the image that the spec requests.
+		case apierrors.IsForbidden(err) && len(refs) > 0:
+			l.named = true
 		case err != nil:
 			return nil, err
 		default:
 			l.sources = append(l.sources, s)
 		}
+	}
+	for i := 0; l.named && i < len(refs); i++ {
+		d, err := c.FindDeclared(ctx, refs[i])
+		if err != nil {
+			return nil, err
+		}
+		l.deployments[d.Target] = d
 	}
 	if c.cached && len(l.deployments) == 0 {
 		return nil, &absentError{message: "the cache has no deployments"}
@@ -112,7 +122,7 @@ func (l *GuestList) Guests(selector labels.Selector, refs ...Reference) []GuestS
 func (c *Client) WatchGuests(ctx context.Context, contracts *Client, l *GuestList, report func(*GuestList) error) error {
 	for {
 		err := report(l)
-		if err == nil {
+		if err == nil && !l.named {
 			err = l.follow(ctx, report)
 		}
 		if err != nil {
@@ -123,7 +133,7 @@ func (c *Client) WatchGuests(ctx context.Context, contracts *Client, l *GuestLis
 			return ctx.Err()
 		case <-time.After(relistDelay):
 		}
-		if l, err = c.ListGuests(ctx, contracts); err != nil {
+		if l, err = c.ListGuests(ctx, contracts, l.refs...); err != nil {
 			return err
 		}
 	}

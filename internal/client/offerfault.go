@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,6 +33,8 @@ func (c *Client) OfferFault(ctx context.Context, guest *v1alpha1.ComputeContract
 
 // offerFaultLine returns the OfferFault of the first contract that has found no host, as a line to append to an error.
 func (c *Client) offerFaultLine(ctx context.Context, d *Deployment) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
 	for _, status := range d.Status.Contracts {
 		declared := d.Declared(status.Name)
 		asked := status.Phase == v1alpha1.ContractPhaseRequesting || status.Phase == v1alpha1.ContractPhaseFailed

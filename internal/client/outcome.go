@@ -7,26 +7,15 @@ import (
 	"slices"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/utils/clock"
-
 	"socialweb.computer/infra-apiserver/internal/model"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // obstaclePatience is how long AwaitOutcome tolerates one obstacle of one contract, in total.
 const obstaclePatience = 10 * time.Minute
-
-// obstacleWords describes each value of GuestStatus.Obstacle.
-var obstacleWords = map[string]string{
-	v1alpha1.ReasonCheckFailed:      "has failed its checks",
-	v1alpha1.ReasonGuestUnreachable: "has had an unreachable guest",
-	v1alpha1.ReasonConnectionFailed: "has been unable to use its connections",
-	v1alpha1.ReasonNotDelivered:     "has not accepted its SSH keys or connections",
-	v1alpha1.ReasonNoHost:           "has found no host",
-	v1alpha1.ReasonSecretMissing:    "has lacked a Secret",
-}
 
 // OutcomeError reports that a deployment has not reached its desired state, and will not reach it by itself.
 type OutcomeError struct {
@@ -40,17 +29,19 @@ func (e *OutcomeError) Error() string {
 	return fmt.Sprintf("%s has failed: %s", e.Deployment.Arg(), printable.Line(e.Cause))
 }
 
+// causesInLog lists the causes that the log of a guest can explain.
+var causesInLog = []string{
+	v1alpha1.ReasonFailed, v1alpha1.ReasonUserDataFailed, v1alpha1.ReasonPrepareFailed, v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode,
+	v1alpha1.ReasonReplacementFailed, v1alpha1.ReasonMoveFailed, v1alpha1.ReasonDeadlineExceeded, fault.ReasonJobFailed,
+}
+
 // Contract returns the contract whose log is the most likely to explain the failure, or "" if there is none.
 func (e *OutcomeError) Contract() string {
-	failed := []v1alpha1.GuestState{v1alpha1.GuestFailed, v1alpha1.GuestUserDataFailed, v1alpha1.GuestBootFailed}
-	outcome := model.Outcome(e.Deployment.Status.Conditions)
 	for _, explains := range []func(v1alpha1.GuestStatus) bool{
 		func(g v1alpha1.GuestStatus) bool {
-			return slices.Contains(failed, g.State) || g.Reason == v1alpha1.ReasonReplacementFailed || g.Move != nil && g.Move.Blocked
+			return g.Verdict == v1alpha1.VerdictFailed && slices.Contains(causesInLog, g.Cause)
 		},
 		func(g v1alpha1.GuestStatus) bool { return g.Obstacle == v1alpha1.ReasonCheckFailed },
-		func(g v1alpha1.GuestStatus) bool { return outcome != nil && g.State == v1alpha1.GuestEnding },
-		func(g v1alpha1.GuestStatus) bool { return outcome != nil && g.State != v1alpha1.GuestStaged },
 	} {
 		if i := slices.IndexFunc(e.Deployment.Status.States, explains); i >= 0 {
 			return e.Deployment.Status.States[i].Contract
@@ -75,73 +66,61 @@ func CheckOutcome(d *Deployment) (reached bool, err error) {
 }
 
 // AwaitOutcome waits until the given version of a deployment, or a later one, has reached its desired state or has failed.
-// It calls progress whenever the reason for waiting changes, and returns the last version that it has seen.
-func (c *Client) AwaitOutcome(ctx context.Context, first *Deployment, progress func(message string)) (last *Deployment, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	watched := obstacles{clock: clock.RealClock{}, expire: cancel, lasted: map[obstacle]time.Duration{}}
-	defer watched.stop()
+// It calls report whenever the reason for waiting changes, and returns the last version that it has seen.
+func (c *Client) AwaitOutcome(ctx context.Context, first *Deployment, report func(message string)) (*Deployment, error) {
+	var watched obstacles
 	var shown string
-	judge := func(d *Deployment) (bool, error) {
-		if d.Meta.UID != first.Meta.UID {
-			return false, fmt.Errorf("%s was deleted and created again before it had an outcome", d.Arg())
+	d, last, err := c.await(ctx, first, func(p Progress) {
+		if p.Obstacle != shown {
+			shown = p.Obstacle
+			report(shown)
 		}
-		if d.Meta.Generation < first.Meta.Generation {
-			return false, nil // The watch can start at a replica that has not seen the edit.
+	}, func(_ context.Context, d *Deployment, gone bool) (Progress, error) {
+		if gone && model.Outcome(d.Status.Conditions) == nil {
+			return Progress{}, fmt.Errorf("%s was deleted before its outcome could be read: to keep a job after its end, set ttlSecondsAfterFinished", d.Arg())
 		}
-		last = d
 		if reached, err := CheckOutcome(d); reached || err != nil {
-			return reached, err
+			return Progress{Ready: reached}, err
 		}
-		watched.observe(d)
-		if message := printable.Line(model.HealthOf(d.Meta, d.Status).Message); message != shown {
-			shown = message
-			progress(message)
+		health := model.HealthOf(d.Meta, d.Status)
+		if d.Status.ObservedGeneration != d.Meta.Generation {
+			health = model.Reconciling(model.ReasonNotObserved, view.MessageUnobserved)
 		}
-		return false, nil
+		return Progress{Obstacle: printable.Line(health.Message), cause: health.Reason}, watched.observe(d, time.Now())
+	})
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = &TimeoutError{last}
 	}
-	if reached, err := judge(first); reached || err != nil {
-		return first, err
-	}
-	err = c.AwaitGoal(ctx, first.Target, first.Meta.UID, Goal{Custom: judge})
-	if failure, expired := errors.AsType[*OutcomeError](context.Cause(ctx)); expired && err != nil {
-		return last, failure
-	}
-	if apierrors.IsNotFound(err) {
-		return last, fmt.Errorf("%s was deleted before its outcome could be read: to keep a job after its end, set ttlSecondsAfterFinished", first.Arg())
-	}
-	return last, err
+	return d, err
 }
 
 type obstacle struct{ contract, reason string }
 
 // obstacles adds up how long each obstacle has lasted, so that a retry does not reset its time.
 type obstacles struct {
-	clock  clock.WithDelayedExecution
-	expire context.CancelCauseFunc
 	lasted map[obstacle]time.Duration
-	// timers has an entry for each obstacle that was present at seenAt.
-	timers map[obstacle]clock.Timer
-	seenAt time.Time
+	// present lists the obstacles at seenAt.
+	present []obstacle
+	seenAt  time.Time
 }
 
-func (o *obstacles) observe(d *Deployment) {
-	o.stop()
-	o.timers, o.seenAt = map[obstacle]clock.Timer{}, o.clock.Now()
+// observe returns an error if an obstacle has lasted for obstaclePatience.
+func (o *obstacles) observe(d *Deployment, now time.Time) error {
+	if o.lasted == nil {
+		o.lasted = map[obstacle]time.Duration{}
+	}
+	for _, key := range o.present {
+		o.lasted[key] += now.Sub(o.seenAt)
+	}
+	o.present, o.seenAt = nil, now
 	for _, g := range d.Status.States {
-		words, known := obstacleWords[g.Obstacle]
-		if !known {
+		words, key := fault.CauseNamed(g.Obstacle).Lasted, obstacle{g.Contract, g.Obstacle}
+		if words == "" {
 			continue
 		}
-		key := obstacle{g.Contract, g.Obstacle}
-		failure := &OutcomeError{d, fmt.Sprintf("contract %s %s for ten minutes: %s", g.Contract, words, model.HealthOf(d.Meta, d.Status).Message)}
-		o.timers[key] = o.clock.AfterFunc(obstaclePatience-o.lasted[key], func() { o.expire(failure) })
+		if o.present = append(o.present, key); o.lasted[key] >= obstaclePatience {
+			return &OutcomeError{d, fmt.Sprintf("contract %s %s for ten minutes: %s", g.Contract, words, g.Message)}
+		}
 	}
-}
-
-func (o *obstacles) stop() {
-	for key, timer := range o.timers {
-		timer.Stop()
-		o.lasted[key] += o.clock.Since(o.seenAt)
-	}
+	return nil
 }

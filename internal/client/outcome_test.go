@@ -1,32 +1,28 @@
 package client
 
 import (
-	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	clocktesting "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 func TestObstaclesEndTheWaitAfterTenMinutesInTotal(t *testing.T) {
-	clk := clocktesting.NewFakeClock(time.Now())
-	ctx, cancel := context.WithCancelCause(t.Context())
-	defer cancel(nil)
-	watched := obstacles{clock: clk, expire: cancel, lasted: map[obstacle]time.Duration{}}
-	lasts := func(reason string, d time.Duration) {
-		watched.observe(view.AsDeployment(&v1alpha1.Infra{Status: v1alpha1.InfraStatus{States: []v1alpha1.GuestStatus{{Contract: "vm", Obstacle: reason}}}}))
-		clk.Step(d)
+	var watched obstacles
+	now := time.Now()
+	lasts := func(reason string, d time.Duration) error {
+		infra := view.AsDeployment(&v1alpha1.Infra{Status: v1alpha1.InfraStatus{States: []v1alpha1.GuestStatus{{Contract: "vm", Obstacle: reason}}}})
+		require.NoError(t, watched.observe(infra, now))
+		now = now.Add(d)
+		return watched.observe(infra, now)
 	}
-	lasts("", time.Hour)
-	lasts(v1alpha1.ReasonNoHost, 6*time.Minute)
-	lasts(v1alpha1.ReasonCheckFailed, 9*time.Minute)
-	lasts("", time.Hour)
-	lasts(v1alpha1.ReasonNoHost, 3*time.Minute)
-	require.NoError(t, ctx.Err())
-	clk.Step(time.Minute)
-	require.ErrorContains(t, context.Cause(ctx), "contract vm has found no host for ten minutes")
+	require.NoError(t, lasts("", time.Hour))
+	require.NoError(t, lasts(v1alpha1.ReasonNoHost, 6*time.Minute))
+	require.NoError(t, lasts(v1alpha1.ReasonCheckFailed, 9*time.Minute))
+	require.NoError(t, lasts(v1alpha1.ReasonPortsMissing, time.Hour))
+	require.NoError(t, lasts(v1alpha1.ReasonNoHost, 3*time.Minute))
+	require.ErrorContains(t, lasts(v1alpha1.ReasonNoHost, time.Minute), "contract vm has found no host for ten minutes")
 }

@@ -2,92 +2,88 @@ package client
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"fmt"
+	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"socialweb.computer/infra-apiserver/internal/util/find"
+	"socialweb.computer/infra-apiserver/internal/model"
+	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Progress describes how far the request for a guest has come. Either Step or Obstacle is set.
+// blockedPatience is how long a wait tolerates an obstacle that requires the user's action. A
+// condition can describe an earlier attempt, so the controllers get this time to update it.
+const blockedPatience = 5 * time.Second
+
+// Progress describes how far an operation has come. An Obstacle is shown instead of the Step.
 type Progress struct {
 	// Step is a message such as "Waiting for bids".
 	Step string
-	// Obstacle explains what blocks the request. Brief obstacles are normal.
+	// Obstacle explains what delays the operation. Brief obstacles are normal.
 	Obstacle string
 	// Bytes and TotalBytes measure a transfer of data. TotalBytes is zero if it is unknown.
 	Bytes, TotalBytes int64
 	// Ready is true if the wait is over. Blocked is true if the obstacle requires the user's action.
 	Ready, Blocked bool
-	// patience replaces blockedTimeout for an obstacle that can end by itself.
-	patience time.Duration
+	// Patience is how long the operation may stay Blocked.
+	Patience time.Duration
+
+	// These fields repeat those of the entry in status.states.
+	cause, message string
 }
 
-// progressOf returns the progress of a deployment with one guest, or an error if its guest cannot become
-// usable.
-func progressOf(d *Deployment) (Progress, error) {
-	var status v1alpha1.ContractStatus
-	if len(d.Status.Contracts) > 0 {
-		status = d.Status.Contracts[0]
-	}
-	state := cmp.Or(d.Status.StateOf(status.Name), &v1alpha1.GuestStatus{})
-	lacksSecret := find.First(d.Status.States, func(s v1alpha1.GuestStatus) bool { return s.Reason == v1alpha1.ReasonSecretMissing })
-	switch configured := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsConfigured); {
-	case status.Phase == v1alpha1.ContractPhaseFailed:
-		return Progress{}, fmt.Errorf("no guest was provided: %s", printable.Line(status.Message))
-	case d.Kind == Infras && (status.Phase == v1alpha1.ContractPhaseReleased || d.Meta.DeletionTimestamp != nil), len(d.Spec.Contracts) == 0:
-		return Progress{}, errors.New("the guest was released or deleted before it was ready")
-	case status.Phase == v1alpha1.ContractPhaseReleased || d.Meta.DeletionTimestamp != nil:
-		return Progress{}, errors.New("the guest ended before the command started: check that the user data does not power it off, and that --ttl is long enough")
-	case lacksSecret.State == v1alpha1.GuestRequesting:
-		return Progress{}, fmt.Errorf("contract %s gets its guest as soon as its Secret can be read: %s", lacksSecret.Contract, printable.Line(lacksSecret.Message))
-	case configured != nil && configured.Status == metav1.ConditionFalse:
-		return Progress{}, errors.New(printable.Line(configured.Message))
-	case status.Phase == v1alpha1.ContractPhaseDeployed && meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionGuestStopped):
-		return Progress{}, errors.New(printable.Line(d.ConditionMessage(v1alpha1.ConditionGuestStopped)))
-	case status.Phase == v1alpha1.ContractPhaseDeployed && configured == nil && !state.Outdated && d.Spec.Contracts[0].UserData != "":
-		return Progress{Step: "Applying the user data"}, nil
-	case state.Reason == v1alpha1.ReasonChecksPending || state.Reason == v1alpha1.ReasonCheckFailed:
-		return awaitingChecks(state.Message), nil
-	case status.Phase == v1alpha1.ContractPhaseDeployed:
-		return Progress{Step: "The guest is ready", Ready: true}, nil
-	case state.Reason == v1alpha1.ReasonNobodyAsked && len(d.Spec.Contracts[0].BidderDIDs) == 0:
-		return Progress{}, errors.New("no bidders are allowed: specify --bidder HANDLE, or allow a host with infra-apiserver standalone request-from " +
-			"(the key request.bidders) or with the --bidders flag of infra-controller")
-	case state.Message != "":
-		return Progress{Obstacle: state.Message}, nil
-	case status.Winner != "":
-		return Progress{Step: "A bidder is starting the guest"}, nil
-	default:
-		return Progress{Step: "Waiting for bids"}, nil
-	}
+// Blocked returns the progress of an operation that cannot continue until the user acts.
+func Blocked(message string) Progress {
+	return Progress{Obstacle: printable.Line(message), Blocked: true, Patience: blockedPatience}
 }
 
-func awaitingChecks(result string) Progress {
-	return Progress{Obstacle: "the guest does not pass its checks yet: " + printable.Line(result)}
+// ProgressOf describes an entry of status.states to a command that waits for the contract to reach its spec.
+func ProgressOf(g *v1alpha1.GuestStatus) Progress {
+	var p Progress
+	message := printable.Line(g.Message)
+	switch course := fault.CauseNamed(g.Cause).Course; {
+	case g.Verdict == v1alpha1.VerdictReached:
+		p.Ready = true
+	case course == fault.Final:
+		p.Obstacle, p.Blocked = message, true
+	case g.Verdict == v1alpha1.VerdictFailed, course == fault.NeedsUser:
+		p = Blocked(message)
+	case course != fault.Normal:
+		p.Obstacle = message
+	}
+	p.Step, p.cause, p.message = fault.Steps[g.Step], g.Cause, message
+	return p
 }
 
-// AwaitReady waits until the only guest of a deployment is ready, and returns the deployment.
-// Each time the deployment changes, AwaitReady calls the given function with the progress. It
-// returns an error if the guest cannot become usable.
-func (c *Client) AwaitReady(ctx context.Context, t Target, report func(Progress)) (*Deployment, error) {
-	var current *Deployment
-	err := c.AwaitGoal(ctx, t, "", Goal{Custom: func(d *Deployment) (bool, error) {
-		current = d
-		p, err := progressOf(d)
-		if err == nil {
-			report(p)
-		}
-		return p.Ready, err
-	}})
-	if err != nil && current != nil && ctx.Err() == nil {
-		err = fmt.Errorf("%w%s", err, c.offerFaultLine(ctx, current))
+// withAdvice adds the remedy for a controller that does not answer. A healthy wait also passes that state.
+func (p Progress) withAdvice() Progress {
+	if p.cause == model.ReasonNotObserved && p.Obstacle != "" {
+		remedy := fault.CauseNamed(p.cause).Remedy
+		p.Obstacle += "; " + strings.ToLower(remedy[:1]) + remedy[1:]
 	}
-	return current, err
+	return p
+}
+
+// String says what the operation is waiting for.
+func (p Progress) String() string {
+	return cmp.Or(p.Obstacle, p.message, p.Step, "the controllers have not reported a step")
+}
+
+// TransferOf describes the transfer that is running for a guest, which may be nil. The boolean is false if there is none.
+func TransferOf(cc *v1alpha1.ComputeContract) (Progress, bool) {
+	t := compute.Data(cc).Progress
+	if t == nil {
+		return Progress{}, false
+	}
+	step := "Backing up the data"
+	switch {
+	case t.Operation == v1alpha1.OperationRestore:
+		step = "Restoring the data"
+	case t.Operation == v1alpha1.OperationCopy:
+		step = "Copying the backup"
+	case cc.Spec.DataRole == v1alpha1.DataFenced || cc.Spec.Release:
+		step = "Taking the final backup"
+	}
+	return Progress{Step: step, Bytes: t.Bytes, TotalBytes: t.TotalBytes}, true
 }

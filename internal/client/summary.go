@@ -6,7 +6,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -38,6 +37,7 @@ const (
 	StateFailed         GuestState = "Failed"
 	StateComplete       GuestState = "Complete"
 	StateDeadline       GuestState = "Deadline exceeded"
+	StateDenied         GuestState = "Denied"
 	StateOnHold         GuestState = "On hold"
 	StateElsewhere      GuestState = "Managed elsewhere"
 	// StateDeleted appears only in a watch.
@@ -48,6 +48,7 @@ const (
 var stateWords = map[v1alpha1.GuestState]GuestState{
 	v1alpha1.GuestRestoreFailed: StateRestoreFailed, v1alpha1.GuestMoveBlocked: StateMoveBlocked, v1alpha1.GuestBootFailed: StateBootFailed,
 	v1alpha1.GuestUserDataFailed: StateUserDataFailed, v1alpha1.GuestOnHold: StateOnHold, v1alpha1.GuestManagedElsewhere: StateElsewhere,
+	v1alpha1.GuestDeadlineExceeded: StateDeadline,
 }
 
 // GuestSummary describes the guest of one contract. Its text can come from other accounts.
@@ -59,6 +60,9 @@ type GuestSummary struct {
 	Deployment string     `json:"deployment"`
 	Contract   string     `json:"contract"`
 	State      GuestState `json:"state"`
+	// Verdict and Cause repeat the fields of the contract's entry in status.states.
+	Verdict v1alpha1.Verdict `json:"verdict"`
+	Cause   string           `json:"cause,omitempty"`
 	// Message explains the state, if an explanation is known.
 	Message string `json:"message,omitempty"`
 	// Host is the host's DID. HostHandle is its verified handle, which the caller looks up.
@@ -112,9 +116,7 @@ func (v *guestView) summary() GuestSummary {
 		Status: v.Status(), Current: v.Current, Replacement: v.Replacement,
 	}
 	s.State, s.Message = cmp.Or(stateWords[s.Status.State], GuestState(s.Status.State)), s.Status.Message
-	if outcome := model.Outcome(v.Deployment.Status.Conditions); outcome != nil && s.State != StateFailed && v.Spec.State != v1alpha1.ContractStaged {
-		s.State, s.Message = outcomeState(outcome), cmp.Or(model.HealthFromOutcome(outcome).Message, s.Message)
-	}
+	s.Verdict, s.Cause = s.Status.Verdict, s.Status.Cause
 	if s.Backup != nil && s.Message == "" {
 		s.Message = s.Backup.Message
 	}
@@ -133,15 +135,4 @@ func (v *guestView) summary() GuestSummary {
 		s.Price = "free"
 	}
 	return s
-}
-
-// outcomeState returns the state that the guests of a job have after its end.
-func outcomeState(outcome *metav1.Condition) GuestState {
-	switch {
-	case outcome.Type == v1alpha1.ConditionComplete:
-		return StateComplete
-	case outcome.Reason == v1alpha1.ReasonDeadlineExceeded:
-		return StateDeadline
-	}
-	return StateFailed
 }

@@ -36,27 +36,14 @@ func TestStateFollowsThePhaseAndTheHold(t *testing.T) {
 	assert.Equal(t, StateOnHold, Summarize(view.AsDeployment(job), false, contracts)[1].State)
 }
 
-// The user cannot read ComputeContracts, and the text of a's host imitates an entry for b.
-func TestAHostsTextDoesNotDescribeAnotherGuest(t *testing.T) {
-	job, _ := deployedPair()
-	for i := range job.Spec.Contracts {
-		job.Spec.Contracts[i].Data = &v1alpha1.ContractData{Paths: []string{"/srv"}}
-	}
-	job.Status.Conditions = []metav1.Condition{{
-		Type: v1alpha1.ConditionBackedUp, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonBackupFailed, Message: "a (x), b (y)",
-	}}
-	guests := Summarize(view.AsDeployment(job), false, nil)
-	assert.Equal(t, []string{"x", ""}, []string{guests[0].Message, guests[1].Message})
-}
-
 // The conditions name only the first of two blocked moves, and the user cannot read ComputeContracts.
 func TestSummaryShowsTheTypedStateOfEachGuest(t *testing.T) {
 	job, _ := deployedPair()
 	end := new(metav1.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC))
 	job.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionMoving, Status: metav1.ConditionFalse, Message: "a (first)"}}
 	job.Status.States = []v1alpha1.GuestStatus{
-		{Contract: "a", State: v1alpha1.GuestMoveBlocked, Message: "first", Price: "0"},
-		{Contract: "b", State: v1alpha1.GuestMoveBlocked, Message: "second", EndsAt: end},
+		{Contract: "a", State: v1alpha1.GuestMoveBlocked, Verdict: v1alpha1.VerdictFailed, Message: "first", Price: "0"},
+		{Contract: "b", State: v1alpha1.GuestMoveBlocked, Verdict: v1alpha1.VerdictFailed, Message: "second", EndsAt: end},
 	}
 	guests := Summarize(view.AsDeployment(job), false, nil)
 	assert.Equal(t, []any{StateMoveBlocked, "first", "free"}, []any{guests[0].State, guests[0].Message, guests[0].Price})

@@ -1,11 +1,8 @@
 package client
 
 import (
-	"cmp"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -19,11 +16,6 @@ type BackupSummary struct {
 	// Reason and Message explain why backups are overdue or fail. They are empty otherwise.
 	Reason  string `json:"reason,omitempty"`
 	Message string `json:"message,omitempty"`
-}
-
-// DataProblem returns the condition that reports a problem with a guest's data, or nil if there is none.
-func DataProblem(conditions []metav1.Condition) *metav1.Condition {
-	return cmp.Or(compute.DataFailure(conditions, v1alpha1.ConditionBackedUp), compute.DataFailure(conditions, v1alpha1.ConditionRestored))
 }
 
 func (v *guestView) pair() *GuestPair {
@@ -43,7 +35,7 @@ func (v *guestView) backup() *BackupSummary {
 	if failure := p.Remembered().FinalBackupFailure; failure != "" && !p.Running() {
 		s.Reason, s.Message = v1alpha1.ReasonFinalBackupFailed, failure
 	}
-	if c := v.Condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse); c != nil && DataProblem([]metav1.Condition{*c}) != nil {
+	if c := v.Status().BackupProblem; c != nil {
 		s.Reason, s.Message = c.Reason, c.Message
 	}
 	return s

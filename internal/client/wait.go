@@ -7,20 +7,10 @@ import (
 	"io"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/apimachinery/pkg/watch"
-	"k8s.io/client-go/tools/cache"
-	watchtools "k8s.io/client-go/tools/watch"
 
-	"socialweb.computer/infra-apiserver/internal/model"
-	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -61,7 +51,7 @@ func (c *Client) awaitAll(ctx context.Context, d *Deployment, goals []Goal, time
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, g := range goals {
-		err := c.AwaitGoal(ctx, t, d.Meta.UID, g)
+		err := c.AwaitGoal(ctx, d, g)
 		if wait.Interrupted(err) || errors.Is(err, context.DeadlineExceeded) {
 			return fmt.Errorf("timed out waiting for the condition on %s%s", t.Plural(), c.NotReadyReason(ctx, t))
 		}
@@ -87,84 +77,46 @@ func (c *Client) NotReadyReason(ctx context.Context, t Target) string {
 	return ""
 }
 
-// listWatch lists and watches one deployment. It passes each 403 to forbidden(), because an informer
-// would retry it forever.
-func (c *Client) listWatch(t Target, forbidden func(error)) *cache.ListWatch {
-	lw := cache.NewFilteredListWatchFromClient(c.API.RESTClient(), t.Kind.Resource, "", func(o *metav1.ListOptions) {
-		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", t.Name).String()
-	})
-	check := func(err error) error {
-		if apierrors.IsForbidden(err) {
-			forbidden(err)
-		}
-		return err
-	}
-	return &cache.ListWatch{
-		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			list, err := lw.ListWithContext(ctx, o)
-			return list, check(err)
-		},
-		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-			w, err := lw.WatchWithContext(ctx, o)
-			return w, check(err)
-		},
-	}
-}
-
-// AwaitGoal watches a deployment until it reaches a goal. It uses an informer, which restarts the
-// watch if the connection ends.
-func (c *Client) AwaitGoal(ctx context.Context, t Target, uid types.UID, g Goal) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	lw := c.listWatch(t, cancel)
-	notFound := apierrors.NewNotFound(schema.GroupResource{Group: v1alpha1.GroupName, Resource: t.Kind.Resource}, t.Name)
-	gone := func(store cache.Store) (bool, error) {
-		obj, exists, err := store.GetByKey(t.Name)
-		switch {
-		case err != nil:
-			return false, err
-		case g.Deleted:
-			return !exists || obj.(metav1.Object).GetUID() != uid, nil
-		case !exists:
-			return false, notFound
-		}
-		return false, nil
-	}
-	_, err := watchtools.UntilWithSync(ctx, lw, t.Kind.New(), gone, func(e watch.Event) (bool, error) {
-		if e.Type == watch.Error {
-			return false, nil // the informer lists again
-		}
-		d := view.AsDeployment(e.Object)
-		if g.Deleted {
-			return e.Type == watch.Deleted || d.Meta.UID != uid || g.reached(d), nil
+// AwaitGoal waits until a deployment, of which the caller has read a version, reaches a goal.
+func (c *Client) AwaitGoal(ctx context.Context, first *Deployment, g Goal) error {
+	_, _, err := c.await(ctx, first, func(Progress) {}, func(ctx context.Context, d *Deployment, gone bool) (p Progress, err error) {
+		if g.Observe != nil && !gone {
+			g.Observe(ctx, d)
 		}
 		switch {
-		case e.Type == watch.Deleted && g.Custom != nil && model.Outcome(d.Status.Conditions) != nil:
-			return g.Custom(d)
-		case e.Type == watch.Deleted && g.Custom != nil:
-			return false, notFound
-		case e.Type == watch.Deleted:
-			return g.guest, nil // a deleted deployment gets no guest
+		case gone && (g.Deleted || g.guest): // A deleted deployment gets no guest.
+			p.Ready = true
+		case gone:
+			err = notFound(d)
 		case g.Custom != nil:
-			return g.Custom(d)
+			p.Ready, err = g.Custom(d)
 		case g.reached(d):
-			return true, nil
+			p.Ready = true
+		default:
+			err = g.unreachable(d)
 		}
-		return false, g.unreachable(d)
+		return p, err
 	})
-	if cause := context.Cause(ctx); err != nil && apierrors.IsForbidden(cause) {
-		return fmt.Errorf("cannot wait for %s: %w; ask your administrator for this permission", t.Describe(), cause)
-	}
 	return err
 }
 
 // AwaitGuest waits until a contract has a guest or can no longer get one.
 func (c *Client) AwaitGuest(ctx context.Context, d *Deployment, contract string) error {
-	return c.AwaitGoal(ctx, d.Target, d.Meta.UID, Goal{Contract: contract, guest: true})
+	return c.AwaitGoal(ctx, d, Goal{Contract: contract, guest: true})
 }
 
-// ContractPollInterval is the interval between reads of a ComputeContract while waiting for it.
-const ContractPollInterval = 250 * time.Millisecond
+// StageTimeout is how long a command waits for the controller to stage a contract.
+const StageTimeout = 30 * time.Second
+
+// AwaitStaged waits until the controller has seen that a contract is staged.
+func (c *Client) AwaitStaged(ctx context.Context, g DeclaredGuest) error {
+	ctx, cancel := context.WithTimeout(ctx, StageTimeout)
+	defer cancel()
+	if err := c.AwaitGoal(ctx, g.Deployment, Goal{Contract: g.Contract, phase: string(v1alpha1.ContractPhaseStaged)}); err != nil {
+		return fmt.Errorf("contract %s is not Staged yet: check that the controller runs (%w)", g.Contract, err)
+	}
+	return nil
+}
 
 // AwaitContract polls a ComputeContract until done returns true.
 func (c *Client) AwaitContract(ctx context.Context, name string, done func(*v1alpha1.ComputeContract) bool) (cc *v1alpha1.ComputeContract, err error) {

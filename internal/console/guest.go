@@ -11,14 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/client/guestaccess"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -119,26 +118,11 @@ func tone(state client.GuestState) string {
 	return "bad"
 }
 
-// stateText names a guest's state. The API reports a restore as a move, because both replace the guest.
-func (h *hub) stateText(g *guest) string {
-	restoring := slices.ContainsFunc(slices.Concat(g.d.Status.Requests, g.d.Status.Replacements), func(r v1alpha1.ContractRequest) bool {
-		cc := h.contracts[r.ComputeContract]
-		return r.Contract == g.Contract && cc != nil && compute.Data(cc).PendingFrom != ""
-	})
-	switch {
-	case restoring && g.State == client.StateMoving:
-		return string(client.StateRestoring)
-	case restoring && g.State == client.StateMoveBlocked:
-		return "Restore blocked"
-	}
-	return string(g.State)
-}
-
 func (h *hub) newRow(g *guest) GuestRow {
 	stopped := slices.ContainsFunc(g.d.Status.Guests, func(s v1alpha1.ContractGuest) bool { return s.Contract == g.Contract && s.StopReason != "" })
 	row := GuestRow{
 		Key: g.key(), UID: string(g.d.Meta.UID), Revision: fmt.Sprintf("%d/%s", h.epoch, g.d.Meta.ResourceVersion),
-		Group: g.d.Name, Name: text(g.Name), State: h.stateText(g), Tone: tone(g.State), Message: text(g.Message), Host: text(h.account(g.Host)),
+		Group: g.d.Name, Name: text(g.Name), State: string(g.State), Tone: tone(g.State), Message: text(g.Message), Host: text(h.account(g.Host)),
 		Size: text(sizeText(g.Resources.CPU, g.Resources.Memory, g.Resources.Storage)), Price: text(g.Price), Power: h.power(g),
 		CreatedAt: g.CreatedAt.UTC().Format(time.RFC3339), Links: h.routeLinks(g), Description: text(g.d.Spec.Description),
 		Reachable: g.d.HasGuest(g.Contract) && !stopped && g.State != client.StateStopped && g.State != client.StateElsewhere,
@@ -186,7 +170,7 @@ func (s *Server) guestDetail(r *http.Request) (*GuestDetail, error) {
 	defer h.mu.Unlock()
 	unusual, healthy := conditionTables(g)
 	detail := &GuestDetail{
-		Progress: text(progress(g)), Tables: []Table{h.details(g), endpoints(g), h.bids(g), unusual, h.shareLinks(g)},
+		Progress: fault.Steps[g.Status.Step], Tables: []Table{h.details(g), endpoints(g), h.bids(g), unusual, h.shareLinks(g)},
 		Healthy: healthy, Links: append(h.routeLinks(g), ports...),
 		SSHCommand: h.command("ssh %s", g.Name), LogCommand: h.command("logs -f %s", g.Name),
 	}
@@ -204,24 +188,6 @@ func (s *Server) guestDetail(r *http.Request) (*GuestDetail, error) {
 		detail.Actions = append(detail.Actions, h.action(g, "expose", ""), h.action(g, "delete", ""))
 	}
 	return detail, nil
-}
-
-func progress(g *guest) string {
-	switch {
-	case g.State == client.StateRequesting:
-		return "Waiting for bids"
-	case g.State == client.StateStarting && g.Status.Reason == v1alpha1.ReasonChecksPending:
-		return "Waiting for the checks to pass"
-	case g.State == client.StateStarting && g.Status.Reason == v1alpha1.ReasonRestoring:
-		return "Running data.prepare"
-	case g.State == client.StateStarting:
-		return "The host is starting the guest"
-	case g.State == client.StateRestoring:
-		return "Restoring the data"
-	case g.State == client.StateRunning && g.cc != nil && g.cc.Spec.UserData != "" && guestaccess.LogInGuest(g.cc):
-		return "Applying the user data"
-	}
-	return ""
 }
 
 func (h *hub) details(g *guest) Table {
@@ -257,7 +223,7 @@ func checksText(g *guest) string {
 	switch {
 	case g.cc == nil || len(g.cc.Spec.Checks) == 0:
 		return ""
-	case meta.IsStatusConditionTrue(g.cc.Status.Conditions, v1alpha1.ConditionHealthy):
+	case compute.Health(g.cc).Status == metav1.ConditionTrue:
 		return fmt.Sprintf("%d passing", len(g.cc.Spec.Checks))
 	}
 	return "Not passing"

@@ -250,9 +250,6 @@ func testBackups(t *testing.T, p *page) {
 	d, err = p.opts.Client.Deployment(t.Context(), d.Target)
 	require.NoError(t, err)
 	require.Equal(t, restore.Value, d.Spec.Contracts[0].Data.From)
-	p.awaitState(row.Key, "Restoring")
-	p.await("the end of the restore", func() bool {
-		require.NotEqual(t, "Moving", p.rows[row.Key].State, p.rows[row.Key].Message)
-		return p.rows[row.Key].State == "Running"
-	})
+	p.awaitState(row.Key, "Moving")
+	p.awaitState(row.Key, "Running")
 }

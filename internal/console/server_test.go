@@ -86,8 +86,8 @@ func infra(name, state, conditions string) string {
 
 // inState returns an Infra whose deployed guest has just entered a state.
 func inState(name, state, reason string) string {
-	status := fmt.Sprintf(`"status":{"contracts":[{"name":"guest","phase":"Deployed"}],"states":[{"contract":"guest","state":%q,"reason":%q,"since":%q}],`,
-		state, reason, time.Now().Format(time.RFC3339))
+	status := fmt.Sprintf(`"status":{"contracts":[{"name":"guest","phase":"Deployed"}],"states":[{"contract":"guest","state":%q,"reason":%q,`+
+		`"verdict":"Waiting","step":"Checking","since":%q}],`, state, reason, time.Now().Format(time.RFC3339))
 	return strings.Replace(infra(name, "Requested", ""), `"status":{`, status, 1)
 }
 

@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -41,9 +40,6 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	set := func(kind string, is bool, reason, message string) {
 		meta.SetStatusCondition(&out, condition(kind, is, reason, message, o.Deployment.Generation, o.Now))
 	}
-	ready, reason, message := o.ready(m, results, &next.Status)
-	set(v1alpha1.ConditionReady, ready, reason, message)
-
 	requested := slices.ContainsFunc(results, func(r result) bool { return r.entry != nil })
 	switch reason, message := outdated(results); {
 	case reason != "":
@@ -157,73 +153,6 @@ func outdated(results []result) (reason, message string) {
 	return reason, strings.Join(messages, ". ")
 }
 
-// ready computes the Ready condition. A deployment is Ready if every contract is in its desired
-// phase, every running guest works and has the current spec, and the record is valid. A job with user
-// data, and any deployment that has ended, is Ready only if it has succeeded.
-func (o *Observed) ready(m mode, results []result, status *v1alpha1.EphemeralInfraStatus) (is bool, reason, message string) {
-	if outcome := model.Outcome(status.Conditions); outcome != nil {
-		return outcome.Type == v1alpha1.ConditionComplete, "Ended", model.HealthFromOutcome(outcome).Message
-	}
-	switch m {
-	case modeDeleting:
-		return false, "Deleting", waitingContracts(results)
-	case modeEnding:
-		if slices.ContainsFunc(results, result.busy) {
-			return false, "Ended", waitingContracts(results)
-		}
-		outcome := o.outcome(status, results)
-		return outcome.Type == "", "Ended", outcome.Message
-	case modeExpired:
-		return false, "Expired", messageExpired
-	}
-	other := namesOf(results, func(r result) bool { return !o.asAsked(m, r) })
-	faulty, faults := unready(results)
-	unavailable := worst(results, result.dataUnavailable)
-	change, changed := outdated(results)
-	job := o.jobProgress(results)
-	switch {
-	case o.onHold():
-		return false, v1alpha1.ConditionOnHold, "the store and the repository disagree: see condition OnHold"
-	case other != "":
-		reason, message = o.notAsAsked(m, results)
-		return false, reason, message
-	case faulty != nil && (faulty.Down || unavailable == nil):
-		return false, faulty.KnownReason(), faults
-	case unavailable != nil:
-		return false, unavailable.Reason, "these guests do not serve their data: " + unavailable.Message
-	case meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
-		return false, model.ReasonRecordInvalid, "the deployment uses the last valid version of its record: see condition RecordValid"
-	case change != "":
-		return false, change, changed
-	case job.Type != "":
-		return false, job.Reason, job.Message
-	}
-	return true, "AsAsked", ""
-}
-
-// notAsAsked explains which contracts are not in their desired phase.
-func (o *Observed) notAsAsked(m mode, results []result) (reason, message string) {
-	other := namesOf(results, func(r result) bool { return !o.asAsked(m, r) })
-	over := namesOf(results, func(r result) bool { return o.over(m, r) && !o.renewed(r) && !o.asAsked(m, r) })
-	soon := namesOf(results, func(r result) bool { return o.over(m, r) && o.renewed(r) })
-	switch {
-	case slices.ContainsFunc(results, func(r result) bool { return r.status != nil && r.status.Phase == v1alpha1.ContractPhaseFailed }):
-		reason = "Failed"
-	case other == over:
-		reason = "Over" // nothing is in progress
-	default:
-		reason = "InProgress"
-	}
-	message = "these contracts are not in the desired phase: " + joinNames(explained(results, func(r result) bool { return !o.asAsked(m, r) }, result.why))
-	if over != "" {
-		message += "; these have finished, so stage and request them again to get new guests: " + over
-	}
-	if soon != "" {
-		message += "; these will be requested again within 10 minutes: " + soon
-	}
-	return reason, message
-}
-
 // renewed reports whether a contract will be requested again automatically.
 func (o *Observed) renewed(r result) bool {
 	return renews(o.Deployment.contract(r.name), r.status.Phase) && r.doubt == ""
@@ -276,16 +205,19 @@ func (r result) why() string {
 func explained(results []result, so func(result) bool, known func(result) string) []string {
 	var out []string
 	for _, r := range results {
-		if !so(r) {
-			continue
+		if so(r) {
+			out = append(out, named(r.name, known(r)))
 		}
-		why := printable.Truncate(known(r), shownWhy)
-		if why != "" {
-			why = " (" + why + ")"
-		}
-		out = append(out, r.name+why)
 	}
 	return out
+}
+
+// named returns a contract's name with the start of a reason, which may be empty.
+func named(contract, why string) string {
+	if why == "" {
+		return contract
+	}
+	return contract + " (" + printable.Truncate(why, shownWhy) + ")"
 }
 
 // shownWhy limits the length of each contract's reason in a message, in bytes.

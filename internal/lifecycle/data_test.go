@@ -128,7 +128,7 @@ func TestEditReplacesGuestThatWaitsForItsData(t *testing.T) {
 	w.place(w.guests[0], hostA)
 	w.set(w.guests[0], v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonNoSpace)
 	w.expectCondition("Stalled", metav1.ConditionTrue, v1alpha1.ReasonNoSpace, "about NoSpace")
-	w.expectCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, "InProgress", "about NoSpace")
+	w.expectCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, v1alpha1.ReasonNoSpace, "about NoSpace")
 	w.edit("larger")
 	w.expect("guests: released Fenced")
 	w.guests[0].Status.Phase = v1alpha1.ComputeReleased

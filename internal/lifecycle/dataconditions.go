@@ -63,13 +63,17 @@ func dataCondition(cc *v1alpha1.ComputeContract, kind, fallback string) *metav1.
 	return &c
 }
 
-// restored returns the contract's part of the condition Restored, or nil. During a move, it describes
-// the new guest.
-func (r result) restored() *metav1.Condition {
-	cc := r.current
+// restoring returns the guest that the condition Restored describes. During a move, that is the new guest.
+func (r result) restoring() *v1alpha1.ComputeContract {
 	if r.move != nil && staysWithData(r.replacement) {
-		cc = r.replacement
+		return r.replacement
 	}
+	return r.current
+}
+
+// restored returns the contract's part of the condition Restored, or nil.
+func (r result) restored() *metav1.Condition {
+	cc := r.restoring()
 	if !staysWithData(cc) {
 		return nil
 	}
@@ -203,7 +207,7 @@ func (o *Observed) dataHealth(r result) model.Health {
 		return model.Stalled(v1alpha1.ReasonBackupsMissing, messageNoBackups)
 	case r.move != nil && !r.move.proceeds:
 		return model.Stalled(r.move.reason, r.move.message)
-	case restored != nil && restored.Status == metav1.ConditionFalse && dataReasons[restored.Reason]:
+	case restored != nil && dataReasons[restored.Reason] && (step{Observed: o, name: r.name}).restoreFailure(r.restoring()) != nil:
 		return model.Stalled(restored.Reason, restored.Message)
 	case r.move != nil:
 		return model.Reconciling(v1alpha1.ConditionMoving, r.move.message)

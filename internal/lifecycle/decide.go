@@ -33,9 +33,9 @@ type Decision struct {
 	// RequeueAt is the time of the next reconcile. Zero means no requeue.
 	RequeueAt time.Time
 
-	// The health field is the deployment's health, judged only by its contracts. The reported
-	// health can differ if the deployment is on hold or the API server has refused an action.
-	health model.Health
+	mode mode
+	// whole is the result of wholeHealth.
+	whole *model.Health
 	// results contains the decision about each contract.
 	results []result
 }
@@ -53,8 +53,9 @@ func Decide(o *Observed) Decision {
 	}
 	out := decide()
 	o.reportHold(&out)
-	o.reportHealth(&out)
 	o.reportStates(&out)
+	o.reportReady(&out)
+	o.reportHealth(&out)
 	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
 	return out
 }
@@ -95,11 +96,11 @@ func (o *Observed) decide() Decision {
 	status.Phase = deploymentPhase(m, status.Contracts)
 	status.Losses = o.nextLosses(results)
 
-	out := Decision{Status: status, results: results}
+	out := Decision{Status: status, mode: m, results: results}
 	o.follow(&out, m, results, unwanted)
 	out.Status.Conditions = o.conditions(m, results, &out)
 	o.setContractsSupported(&out.Status.Conditions, m)
-	out.health = o.health(m, results, &out.Status)
+	out.whole = o.wholeHealth(m, results, &out.Status)
 	return out
 }
 

@@ -24,7 +24,8 @@ const (
 	// JSON syntax for each endpoint.
 	maxGuestsBytes, endpointOverhead = 200_000, 40
 
-	requesterRemedy = "; if this persists, check that infra-controller runs with requester in --controllers (standalone: the section request)"
+	messageUnclaimed  = "no requester has claimed the contract yet"
+	messageUnreleased = "no requester has started to release the guest yet"
 )
 
 // guestsOf returns status.guests, without anything that the API would reject.
@@ -113,7 +114,7 @@ func (r result) waitsFor() string {
 		if c := r.condition(v1alpha1.ConditionBidderFound, metav1.ConditionFalse); c != nil {
 			return c.Message
 		}
-		return cmp.Or(r.current.Status.Message, "no requester has claimed it yet"+requesterRemedy)
+		return cmp.Or(r.current.Status.Message, messageUnclaimed)
 	case phase == v1alpha1.ComputeReleasing:
 		return ""
 	case compute.AwaitsFinalBackup(r.current) && compute.StartsForBackup(r.current):
@@ -121,7 +122,7 @@ func (r result) waitsFor() string {
 	case compute.AwaitsFinalBackup(r.current):
 		return "waiting for the guest's final backup (`--skip-backup` gives it up)" + dataProblem(r.current, v1alpha1.ConditionBackedUp)
 	case r.current.Spec.Release:
-		return "no requester has started to release it yet" + requesterRemedy
+		return messageUnreleased
 	}
 	if c := r.condition(v1alpha1.ConditionConfigured, metav1.ConditionUnknown); c != nil && c.Reason == v1alpha1.ReasonDeliveryUnconfirmed {
 		return c.Message

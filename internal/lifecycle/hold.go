@@ -314,7 +314,7 @@ func (o *Observed) decideDisplayOnly() Decision {
 	out := Decision{Status: d.Status, results: results}
 	out.Status.ObservedGeneration, out.Status.Guests = d.Generation, nil
 	out.Status.Conditions = o.conditions(modeLive, results, &out)
-	out.health = o.health(modeLive, results, &out.Status)
+	out.whole = o.wholeHealth(modeLive, results, &out.Status)
 	switch {
 	case d.Status.ExpiresAt == nil || o.observer():
 	case overdue(d, o.Now):

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -16,8 +18,6 @@ import (
 
 // failedJobRetention is how long a job whose guest has failed is kept, unless it sets ttlSecondsAfterFinished.
 const failedJobRetention = 24 * time.Hour
-
-const reasonNotRequested = "NotRequested"
 
 // endsWhenComplete reports whether a deployment ends as soon as its guests have finished.
 func (d *Deployment) endsWhenComplete() bool {
@@ -40,19 +40,16 @@ func (d *Deployment) neverRequested() bool {
 	return d.isJob() && !asked && d.hasWork(v1alpha1.ContractStaged)
 }
 
-// jobProgress returns the health of a job that has user data and has not finished. It returns the
-// zero value for every other deployment.
-func (o *Observed) jobProgress(results []result) model.Health {
-	runs := func(r result) bool {
-		return modeLive.want(o.Deployment.contract(r.name)) == wantRequested && !terminal(r.phase())
+// jobProgress returns the health of a contract for which a job with user data waits. It returns the
+// zero value for every other contract.
+func (o *Observed) jobProgress(r result) model.Health {
+	switch d := o.Deployment; {
+	case d.neverRequested():
+		return fails(fault.ReasonNotRequested, "")
+	case d.isJob() && d.hasWork(v1alpha1.ContractRequested) && modeLive.want(d.contract(r.name)) == wantRequested && !terminal(r.phase()):
+		return waits(v1alpha1.ReasonJobRunning, "")
 	}
-	if o.Deployment.neverRequested() {
-		return model.Stalled(reasonNotRequested, "the job does not run, because its contracts are staged: set their state to Requested")
-	}
-	if !o.Deployment.isJob() || !o.Deployment.hasWork(v1alpha1.ContractRequested) || !slices.ContainsFunc(results, runs) {
-		return model.Health{}
-	}
-	return model.Reconciling(v1alpha1.ReasonJobRunning, "the job succeeds when these guests have powered off: "+namesOf(results, runs))
+	return model.Health{}
 }
 
 // complete reports whether an EphemeralInfra has finished its work. At least one contract must have
@@ -104,6 +101,9 @@ func (o *Observed) outcome(status *v1alpha1.EphemeralInfraStatus, results []resu
 	idle := func(r result) bool {
 		return r.configured == metav1.ConditionTrue && r.current != nil && r.current.Spec.UserData != ""
 	}
+	unplaced := func(r result) bool {
+		return modeLive.want(d.contract(r.name)) == wantRequested && (r.phase() == v1alpha1.ContractPhaseRequesting || r.blocked)
+	}
 	requested := slices.ContainsFunc(d.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.State == v1alpha1.ContractRequested })
 	late := requested && status.EndReason == v1alpha1.EndedDeadline
 	switch {
@@ -112,7 +112,9 @@ func (o *Observed) outcome(status *v1alpha1.EphemeralInfraStatus, results []resu
 	case !d.isJob():
 		return model.Health{}
 	case d.neverRequested():
-		return model.Stalled(reasonNotRequested, "the job has never run, because its contracts were staged: delete it, and create it with the state Requested")
+		return model.Stalled(fault.ReasonNotRequested, "the job has never run, because its contracts were staged: delete it, and create it with the state Requested")
+	case late && slices.ContainsFunc(results, unplaced):
+		return model.Stalled(v1alpha1.ReasonDeadlineExceeded, "the deadline passed before these contracts had a guest: "+joinNames(explained(results, unplaced, o.delay)))
 	case late && slices.ContainsFunc(results, idle):
 		return model.Stalled(v1alpha1.ReasonDeadlineExceeded, "the user data succeeded, but these guests were still running at the deadline: "+namesOf(results, idle)+
 			"; a job must power off, so end its user data with `poweroff`, or set endWhen to Deadline if this is the expected end")
@@ -121,11 +123,60 @@ func (o *Observed) outcome(status *v1alpha1.EphemeralInfraStatus, results []resu
 	case slices.ContainsFunc(results, interrupted):
 		return model.Stalled(v1alpha1.ReasonReleased, "these guests were released or deleted before they had powered off: "+joinNames(explained(results, interrupted, result.why)))
 	case slices.ContainsFunc(results, changed):
-		return model.Stalled("Changed", "these contracts changed after they were requested, so their current spec has not run: "+namesOf(results, changed)+"; delete the job, and create it again")
+		return model.Stalled(fault.ReasonChanged, "these contracts changed after they were requested, so their current spec has not run: "+namesOf(results, changed)+"; delete the job, and create it again")
 	case !d.recordEnded() && d.hasWork(v1alpha1.ContractReleased) && !d.hasWork(v1alpha1.ContractRequested):
 		return model.Stalled(v1alpha1.ReasonReleased, "the contracts were released before they had finished")
 	}
 	return model.Health{}
+}
+
+// delay explains what has kept a contract from getting a guest, or returns "".
+func (o *Observed) delay(r result) string { return cmp.Or(o.progress(modeLive, r).message, r.why()) }
+
+// jobResult returns the state and the health of a contract whose part in a job is decided. The state is final, because the
+// ComputeContract that shows how the guest has ended is not read again.
+func (o *Observed) jobResult(r result, status *v1alpha1.EphemeralInfraStatus) (state v1alpha1.GuestState, v model.Health, decided bool) {
+	d, outcome := o.Deployment, model.Outcome(status.Conditions)
+	if c := d.contract(r.name); c == nil || c.State == v1alpha1.ContractStaged || !d.isJob() && outcome == nil {
+		return "", v, false
+	}
+	state = o.jobState(r, outcome, status.EndReason)
+	was := cmp.Or(d.Status.StateOf(r.name), &v1alpha1.GuestStatus{})
+	final := []v1alpha1.GuestState{v1alpha1.GuestComplete, v1alpha1.GuestFailed, v1alpha1.GuestDeadlineExceeded}
+	if slices.Contains(final, was.State) && was.Verdict != v1alpha1.VerdictWaiting && (outcome != nil || terminal(r.phase())) {
+		state = was.State
+	}
+	switch {
+	case state == "" || state == v1alpha1.GuestComplete:
+		return state, v, state != ""
+	case state == v1alpha1.GuestDeadlineExceeded && outcome != nil && outcome.Reason == v1alpha1.ReasonDeadlineExceeded:
+		return state, model.HealthFromOutcome(outcome), true
+	case state == v1alpha1.GuestDeadlineExceeded:
+		return state, fails(v1alpha1.ReasonDeadlineExceeded, "the deadline passed before the guest had finished"), true
+	case outcome == nil || r.phase() == v1alpha1.ContractPhaseFailed:
+		return state, fails(fault.ReasonJobFailed, r.why()), true
+	}
+	return state, fails(fault.ReasonJobFailed, outcome.Message), true
+}
+
+// jobState returns Complete, Failed or DeadlineExceeded, or "" if a contract of a job has no result yet. The outcome may be nil.
+func (o *Observed) jobState(r result, outcome *metav1.Condition, end v1alpha1.EndReason) v1alpha1.GuestState {
+	released := r.phase() == v1alpha1.ContractPhaseReleased
+	switch c := o.Deployment.contract(r.name); {
+	case r.phase() == v1alpha1.ContractPhaseFailed && (outcome != nil || !o.renewed(r)):
+		return v1alpha1.GuestFailed
+	case released && r.observed != nil && endedByItself(r.observed) && r.configured != metav1.ConditionFalse && o.Deployment.ranCurrentSpec(c, r.observed):
+		return v1alpha1.GuestComplete
+	case outcome == nil:
+		return ""
+	case outcome.Type == v1alpha1.ConditionComplete:
+		return v1alpha1.GuestComplete
+	case end == v1alpha1.EndedDeadline && r.configured != metav1.ConditionFalse:
+		return v1alpha1.GuestDeadlineExceeded
+	case released && r.observed == nil && outcome.Reason == v1alpha1.ReasonFailed: // A record shows only which contracts have failed.
+		return v1alpha1.GuestComplete
+	}
+	return v1alpha1.GuestFailed
 }
 
 // endedByItself reports whether a finished guest has powered itself off. Another fulfiller gives no reason, so then only a

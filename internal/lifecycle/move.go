@@ -100,7 +100,7 @@ func (s step) move(r *result) {
 	state := s.moveState(r)
 	s.advanceMove(r, state)
 	if r.move = s.describeMove(r, state); r.move != nil {
-		r.move.stuck = stuck(r, state)
+		r.move.state, r.move.stuck = state, stuck(r, state)
 	}
 }
 

@@ -22,7 +22,9 @@ type moveReport struct {
 	// proceeds is false if the move waits for a user.
 	proceeds bool
 	// stuck is true if the move is retried, but its current step keeps failing.
-	stuck           bool
+	stuck bool
+	// state is set if the move has an entry in status.replacements.
+	state           moveState
 	reason, message string
 }
 

@@ -11,10 +11,18 @@ import (
 )
 
 // obstacle returns the value of GuestStatus.Obstacle.
-func (o *Observed) obstacle(r result) string {
-	if modeOf(o.Deployment).want(o.Deployment.contract(r.name)) != wantRequested {
+func (o *Observed) obstacle(r result, p progress) string {
+	switch {
+	case p.cause == v1alpha1.ReasonPowerUnsupported, p.cause == v1alpha1.ReasonSuspended, p.cause == v1alpha1.ReasonPortsMissing:
+		return p.cause
+	case modeOf(o.Deployment).want(o.Deployment.contract(r.name)) != wantRequested:
 		return ""
 	}
+	return o.guestObstacle(r)
+}
+
+// guestObstacle returns what keeps the newest guest of a requested contract from becoming ready.
+func (o *Observed) guestObstacle(r result) string {
 	newest := r.current
 	if inEffect(r.replacementEntry) {
 		newest = r.replacement

@@ -102,18 +102,18 @@ func (d *Deployment) powerCondition(c *v1alpha1.Contract, cc *v1alpha1.ComputeCo
 	case current && reported != nil && reported.ObservedGeneration == cc.Generation:
 		return reported
 	}
-	return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonPowerPending, Message: "waiting for the requester" + requesterRemedy}
+	return unreportedPower
 }
+
+// unreportedPower is the state of a power request that the requester has not answered.
+var unreportedPower = &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonPowerPending, Message: "no requester has seen the power request yet"}
 
 // setPowerApplied sets the deployment's PowerApplied condition, or removes it if no contract uses power requests.
 func setPowerApplied(out *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result) {
 	pending := func(r result) bool { return r.power != nil && r.power.Status != metav1.ConditionTrue }
 	switch first := slices.IndexFunc(results, pending); {
 	case first >= 0:
-		reason := results[first].power.Reason
-		if !slices.Contains(fault.PowerReasons, reason) {
-			reason = v1alpha1.ReasonPowerPending // another fulfiller may use any reason
-		}
+		reason := knownReason(results[first].power, fault.PowerReasons) // Another fulfiller may use any reason.
 		set(v1alpha1.ConditionPowerApplied, false, reason, joinNames(explained(results, pending, func(r result) string { return r.power.Message })))
 	case slices.ContainsFunc(results, func(r result) bool { return r.power != nil }):
 		set(v1alpha1.ConditionPowerApplied, true, v1alpha1.ReasonPowerApplied, "")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -70,7 +71,7 @@ func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.E
 	if last := meta.FindStatusCondition(status.Conditions, next.Type); last != nil && last.ObservedGeneration == next.ObservedGeneration && status.RefusedAction != "" {
 		same := last.Reason == next.Reason && strings.HasPrefix(last.Message, ours) && shape(last.Message) == shape(next.Message)
 		if same || now.Before(last.LastTransitionTime.Add(refusalUpdateInterval)) {
-			return status, false
+			return status, last.Reason == next.Reason && d.refuseEntries(&status, names, now)
 		}
 	}
 	// A different refusal counts as a transition, which restarts refusalUpdateInterval.
@@ -82,7 +83,51 @@ func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.E
 	}
 	status.ObservedGeneration, status.RefusedAction = d.Generation, string(first.Do)
 	model.SetHealth(&status.Conditions, d.withObstacles(was, status.Conditions), d.Generation, now)
+	d.refuseEntries(&status, names, now)
 	return status, true
+}
+
+// refusal returns the health that the condition ContractsAdmitted causes.
+func (d *Deployment) refusal(conditions []metav1.Condition) model.Health {
+	switch c := meta.FindStatusCondition(conditions, v1alpha1.ConditionContractsAdmitted); {
+	case c == nil || c.ObservedGeneration != d.Generation: // An edit may have fixed the cause.
+		return model.Health{}
+	case c.Reason == v1alpha1.ReasonWebhookFailed || c.Reason == v1alpha1.ReasonQuotaExceeded:
+		return model.Reconciling(c.Reason, c.Message)
+	default:
+		return model.Stalled(c.Reason, c.Message)
+	}
+}
+
+// refuseEntries adds the stored refusal to the entries of some contracts and to Ready, and reports whether any has changed.
+func (d *Deployment) refuseEntries(status *v1alpha1.EphemeralInfraStatus, contracts []string, now time.Time) bool {
+	before, refusal := status.States, d.refusal(status.Conditions)
+	status.States = slices.Clone(before)
+	for i := range status.States {
+		if g := &status.States[i]; slices.Contains(contracts, g.Contract) {
+			refuse(g, refusal)
+			g.Message = printable.Prefix(g.Message, messageLimit(len(before)))
+			if g.State != before[i].State {
+				g.Since = metav1.NewTime(now).Rfc3339Copy()
+			}
+		}
+	}
+	status.Conditions = slices.Clone(status.Conditions)
+	if ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady); ready != nil && ready.Message != "" && ready.Message == unreadiness(before).Message {
+		ready.Reason, ready.Message = unreadiness(status.States).Reason, unreadiness(status.States).Message
+	}
+	return !equality.Semantic.DeepEqual(before, status.States)
+}
+
+// refuse gives an entry the verdict of a refusal, unless the contract has failed for another reason.
+func refuse(g *v1alpha1.GuestStatus, refusal model.Health) {
+	if g.Verdict == v1alpha1.VerdictFailed && (refusal.Type != model.ConditionStalled || g.Cause == v1alpha1.ConditionOnHold) {
+		return
+	}
+	g.Verdict, g.Cause, g.Message = model.VerdictOf(refusal), refusal.Reason, refusal.Message
+	if g.State == v1alpha1.GuestRequesting && g.Verdict == v1alpha1.VerdictFailed {
+		g.State, g.Reason = v1alpha1.GuestDenied, refusal.Reason
+	}
 }
 
 // admittedCondition updates the ContractsAdmitted condition. It keeps an earlier refusal in the

@@ -48,7 +48,7 @@ func TestReplace(t *testing.T) {
 		got := Decide(o)
 		expect(t, name, summarize(got), c.want)
 		ready := meta.FindStatusCondition(got.Status.Conditions, v1alpha1.ConditionReady)
-		if waits := name == "a moment ago" || name == "seen as it was"; waits == got.RequeueAt.IsZero() || waits != strings.Contains(ready.Message, "requested again within 10 minutes: front") {
+		if waits := name == "a moment ago" || name == "seen as it was"; waits == got.RequeueAt.IsZero() || waits != strings.Contains(ready.Message, "requested again within 10 minutes") {
 			t.Errorf("%s: requeued at %s with message %q, want a requeue and a notice only while the replacement waits", name, got.RequeueAt, ready.Message)
 		}
 	}

@@ -133,7 +133,7 @@ func TestConditions(t *testing.T) {
 	is(v1alpha1.ConditionContractsCurrent, metav1.ConditionFalse, "Changed")
 	o.Found["front"] = contract("7:Failed")
 	is(v1alpha1.ConditionReady, metav1.ConditionFalse, "Failed")
-	if c := meta.FindStatusCondition(Decide(o).Status.Conditions, v1alpha1.ConditionReady); !strings.HasSuffix(c.Message, "; these have finished, so stage and request them again to get new guests: front") {
+	if c := meta.FindStatusCondition(Decide(o).Status.Conditions, v1alpha1.ConditionReady); !strings.Contains(c.Message, "until you stage and request it again") {
 		t.Errorf("message = %q, want the remedy for finished contracts", c.Message)
 	}
 	o.Found["front"] = contract("7:Released")

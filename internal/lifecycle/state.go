@@ -48,12 +48,16 @@ func (o *Observed) reportStates(out *Decision) {
 		if !validName(r.name) || r.status == nil && o.Deployment.contract(r.name) == nil {
 			continue
 		}
-		limit := min(maxMessage, maxStateMessages/2/len(out.results))
+		limit := messageLimit(len(out.results))
 		g := o.guestState(r, &out.Status)
+		o.addVerdict(&g, r, out)
 		g.Contract, g.Doubt, g.Since = r.name, r.doubt, now
-		g.Outdated, g.Obstacle = r.stale, o.obstacle(r)
-		g.Reason, g.Message = printable.Prefix(g.Reason, maxWord), printable.Prefix(g.Message, limit)
+		g.Outdated, g.BackupProblem = r.stale, o.backupProblem(r, limit)
 		was := cmp.Or(o.Deployment.Status.StateOf(r.name), &v1alpha1.GuestStatus{})
+		if refusal := o.Deployment.refusal(out.Status.Conditions); refusal.Type != "" && (r.taken || was.Cause == refusal.Reason) {
+			refuse(&g, refusal)
+		}
+		g.Reason, g.Cause, g.Message = printable.Prefix(g.Reason, maxWord), printable.Prefix(g.Cause, maxWord), printable.Prefix(g.Message, limit)
 		if o.waitsForHost(r) {
 			g.WaitingSince = cmp.Or(was.WaitingSince, &now)
 			if g.State == v1alpha1.GuestMoving && now.Sub(g.WaitingSince.Time) >= fault.Patience {
@@ -74,6 +78,9 @@ func (o *Observed) reportStates(out *Decision) {
 		out.Status.States = append(out.Status.States, g)
 	}
 }
+
+// messageLimit returns how many bytes each of the three messages of an entry may have.
+func messageLimit(entries int) int { return min(maxMessage, maxStateMessages/3/entries) }
 
 // endOf returns the deadline or the end that the host has announced, whichever is earlier.
 func endOf(cc *v1alpha1.ComputeContract, deadline *metav1.Time) *metav1.Time {
@@ -201,14 +208,11 @@ func (r result) serviceState(faulty *fault.Finding) v1alpha1.GuestStatus {
 	case faulty != nil:
 		return because(faulty.State, faulty.Found)
 	case r.replacementFailure != "":
-		return inState(v1alpha1.GuestChanged, v1alpha1.ReasonReplacementFailed, "the new guest failed, so the old guest is kept: "+r.replacementFailure)
+		return inState(v1alpha1.GuestChanged, v1alpha1.ReasonReplacementFailed, "")
 	case r.replaced:
-		return inState(v1alpha1.GuestRunning, v1alpha1.ReasonReplacing, "waiting for the new guest"+progressOf(r.replacement))
-	case r.stale && compute.DeclaresData(cc):
-		return inState(v1alpha1.GuestChanged, "", "the contract has changed, but the change applies only to a new guest, which receives only the declared data: "+
-			"to get one, set replace: OnChange, or stage and request the contract")
+		return inState(v1alpha1.GuestRunning, v1alpha1.ReasonReplacing, "")
 	case r.stale:
-		return inState(v1alpha1.GuestChanged, "", "the contract has changed, but the change applies only to a new guest with a new disk: to get one, stage and request the contract")
+		return inState(v1alpha1.GuestChanged, "", "")
 	}
 	return inState(v1alpha1.GuestRunning, "", "")
 }

@@ -59,7 +59,7 @@ func (o *Observed) decideEnded() Decision {
 	for _, obsolete := range []string{v1alpha1.ConditionExecuting, v1alpha1.ConditionContractsSupported} {
 		meta.RemoveStatusCondition(&status.Conditions, obsolete)
 	}
-	out := Decision{Status: status, results: results}
+	out := Decision{Status: status, mode: modeEnding, whole: &v, results: results}
 	o.reportStates(&out)
 	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
 	return out

@@ -19,6 +19,9 @@ const (
 // ReasonRecordInvalid is the reason of Ready and Stalled while a deployment's record is invalid.
 const ReasonRecordInvalid = "RecordInvalid"
 
+// ReasonNotObserved means that the responsible controller has not processed an object yet.
+const ReasonNotObserved = kstatus.ReasonNotObserved
+
 // UserDataTimeout is how long an object stays Reconciling while its guest's user data is running.
 // User data that runs longer is assumed to be a long-running service.
 const UserDataTimeout = 10 * time.Minute
@@ -52,6 +55,28 @@ func Stalled(reason, message string) Health {
 
 // Unobserved returns the verdict for a spec that no controller has seen yet.
 func Unobserved() Health { return kstatus.Unobserved() }
+
+// VerdictOf returns the word that status.states has for a health.
+func VerdictOf(h Health) v1alpha1.Verdict {
+	switch h.Type {
+	case ConditionReconciling:
+		return v1alpha1.VerdictWaiting
+	case ConditionStalled:
+		return v1alpha1.VerdictFailed
+	}
+	return v1alpha1.VerdictReached
+}
+
+// HealthOfEntry returns the health that an entry of status.states describes.
+func HealthOfEntry(g *v1alpha1.GuestStatus) Health {
+	switch g.Verdict {
+	case v1alpha1.VerdictWaiting:
+		return Reconciling(g.Cause, g.Message)
+	case v1alpha1.VerdictFailed:
+		return Stalled(g.Cause, g.Message)
+	}
+	return Health{}
+}
 
 // HealthFromReady derives a verdict from the Ready condition. A False condition is Stalled if it has one of the given reasons.
 func HealthFromReady(conditions []metav1.Condition, stalledReasons ...string) Health {

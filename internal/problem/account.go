@@ -45,5 +45,5 @@ func (w *Workspace) GuestsAreElsewhere() bool {
 
 // lacksAccount reports whether a workspace has neither an account nor a contract that would report its absence.
 func (w *Workspace) lacksAccount() bool {
-	return len(w.Repos) == 0 && len(w.Contracts) == 0 && w.Unread[view.AtprotoRepos] == nil
+	return len(w.Repos) == 0 && len(w.Contracts) == 0 && w.Unread[view.AtprotoRepos] == nil && !w.Partial
 }

@@ -3,6 +3,7 @@ package problem
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
 	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
@@ -101,6 +103,9 @@ func (g *guest) isLostBy(loss Problem) bool {
 }
 
 func (g *guest) problems() []Problem {
+	if g.status.Cause == fault.ReasonJobFailed || g.status.Cause == v1alpha1.ReasonDeadlineExceeded {
+		return found(g.ofCause())
+	}
 	problems := g.ofContract(g.current, g.now)
 	for i := range problems {
 		if g.deployment.IsProject() && !problems[i].skipsBackup {
@@ -117,6 +122,9 @@ func (g *guest) problems() []Problem {
 	}
 	if len(problems) == 0 {
 		problems = found(cmp.Or(g.faultOfState(), g.missingGuest(), g.slowOperation()))
+	}
+	if backups := g.unreadBackupProblem(); backups != nil {
+		problems = append(problems, *backups)
 	}
 	for i := range problems {
 		if problems[i].replaces {
@@ -164,9 +172,12 @@ func (p *Problem) preferStoredData() {
 	p.Command, p.Then = p.command("stage NAME"), [][]string{p.command("request NAME")}
 }
 
-// addLocalLimits begins the remedy for a failed script with what no script can do in a local guest.
+// needsSystem matches a script or a cloud-config that installs packages or uses systemd.
+var needsSystem = regexp.MustCompile(`\b(apt|apt-get|dpkg|dnf|yum|apk|systemctl|service|docker)\s|\bpackages:`)
+
+// addLocalLimits begins the remedy for a failed script with what no script can do in a local guest, if the script tries that.
 func (g *guest) addLocalLimits(p *Problem) {
-	if g.current == nil || !compute.Local(g.current) {
+	if g.current == nil || !compute.Local(g.current) || !needsSystem.MatchString(g.current.Spec.UserData+"\n"+g.current.Spec.Prepare) {
 		return
 	}
 	otherwise := strings.ToLower(p.Remedy[:1]) + p.Remedy[1:]
@@ -248,7 +259,10 @@ func (g *guest) stuckReplacement() *Problem {
 	case g.status.Move != nil || g.status.State == v1alpha1.GuestMoveBlocked:
 		p = g.problem(v1alpha1.ReasonMoveBlocked, Warning, "Remove the cause, or cancel the move", "move NAME --abort")
 	default:
-		p = g.problem(ReasonNotApplied, Warning, "Remove the cause, or revert the edit of the contract", "")
+		p = g.problem(fault.ReasonChangeNotApplied, Warning, "Remove the cause, or revert the edit of the contract", "")
+		if g.status.Verdict == v1alpha1.VerdictFailed {
+			p = cmp.Or(g.ofCause(), p)
+		}
 	}
 	p.Message = cause
 	return p
@@ -274,9 +288,19 @@ func (g *guest) replacementObstacle() string {
 	return ""
 }
 
+// bidPatience is how long a host that is busy with other requests may take to bid.
+const bidPatience = time.Minute
+
 // findsNoHost reports whether a request has no bid, or whether the contract has waited too long for a host.
 func (g *guest) findsNoHost(request *v1alpha1.ComputeContract) bool {
-	return compute.FindsNoBid(request) || g.status.WaitingSince != nil && g.now.Sub(g.status.WaitingSince.Time) >= patience
+	hasWaited := func(limit time.Duration) bool {
+		return g.status.WaitingSince != nil && g.now.Sub(g.status.WaitingSince.Time) >= limit
+	}
+	if !compute.FindsNoBid(request) {
+		return hasWaited(patience)
+	}
+	mayBeBusy := compute.Reason(request, v1alpha1.ConditionBidderFound) == v1alpha1.ReasonNoBid && !compute.NobodyCanBid(request)
+	return !mayBeBusy || g.status.WaitingSince == nil || hasWaited(bidPatience)
 }
 
 // missingGuest returns a problem if a requested contract has no guest. A request that fails and is
@@ -290,7 +314,9 @@ func (g *guest) missingGuest() *Problem {
 	switch state, outage := g.status.State, g.outage(g.current, g.now); {
 	case state == v1alpha1.GuestOnHold || d.Meta.DeletionTimestamp != nil:
 		return nil
-	case state == v1alpha1.GuestEnded && d.Kind != view.Infras:
+	case state == v1alpha1.GuestDenied:
+		return nil // The deployment has that problem.
+	case state == v1alpha1.GuestComplete, state == v1alpha1.GuestEnded && d.Kind != view.Infras:
 		return nil // A job is expected to end.
 	case g.status.Doubt != "":
 		p = g.problem(ReasonNoGuest, Critical, "The guest may still run. Adopt it if it is an orphan, and otherwise stage and request the contract", "orphans")
@@ -302,6 +328,8 @@ func (g *guest) missingGuest() *Problem {
 	case g.hasFinished():
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and request the contract again after staging it", "stage NAME")
 		p.Then = [][]string{g.command("request NAME")}
+	case g.isUnclaimed():
+		return g.ofCause()
 	case g.findsNoHost(g.current) && outage != nil && !g.endedFirst():
 		p = g.problem(ReasonNoGuest, Critical, outage.Remedy, "")
 	case compute.DeclaresData(g.current) && compute.NobodyCanBid(g.current):
@@ -316,8 +344,16 @@ func (g *guest) missingGuest() *Problem {
 		return nil
 	}
 	p.Since = cmp.Or(g.status.WaitingSince, &g.status.Since).Time
-	p.Message = strings.TrimSuffix("the contract has no running guest: "+p.Message, ": ")
+	if !g.hasFinished() {
+		p.Message = strings.TrimSuffix("the contract has no running guest: "+p.Message, ": ")
+	}
 	return p
+}
+
+// isUnclaimed reports whether the contract's present request has waited too long for a requester.
+func (g *guest) isUnclaimed() bool {
+	waits := g.status.Cause == model.ReasonNotObserved && g.status.Step == v1alpha1.StepBidding
+	return waits && g.replacement == nil && g.current != nil && !compute.Placed(g.current) && g.now.Sub(g.current.CreationTimestamp.Time) >= patience
 }
 
 // asksOwnOffer reports whether the workspace has an offer of the account that requests the guest.

@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -30,7 +31,7 @@ func runningGuest() (*Workspace, *v1alpha1.Infra, *v1alpha1.ComputeContract) {
 	infra.Spec.Contracts = []v1alpha1.Contract{{Name: "main", State: v1alpha1.ContractRequested}}
 	infra.Status.Contracts = []v1alpha1.ContractStatus{{Name: "main", Phase: v1alpha1.ContractPhaseDeployed}}
 	infra.Status.Requests = []v1alpha1.ContractRequest{{Contract: "main", ComputeContract: cc.Name}}
-	infra.Status.States = []v1alpha1.GuestStatus{{Contract: "main", State: v1alpha1.GuestRunning, Since: started}}
+	infra.Status.States = []v1alpha1.GuestStatus{{Contract: "main", State: v1alpha1.GuestRunning, Verdict: v1alpha1.VerdictReached, Since: started}}
 	return &Workspace{Deployments: []*view.Deployment{view.AsDeployment(infra)}, Contracts: map[string]*v1alpha1.ComputeContract{cc.Name: cc}}, infra, cc
 }
 
@@ -269,4 +270,24 @@ func TestInvalidRecordIsRepublishedOnlyIfThatCanWork(t *testing.T) {
 	require.Empty(t, only(t, w, now).Command)
 	w.Repos[0].Status.Access = v1alpha1.AccessRead
 	require.Contains(t, only(t, w, now).Remedy, "owner")
+}
+
+func TestCausesInAnEntryHaveTheirOwnRemedies(t *testing.T) {
+	for want, entry := range map[string]v1alpha1.GuestStatus{
+		"ChangeNotApplied.*set replace to OnChange": {State: v1alpha1.GuestChanged, Cause: fault.ReasonChanged},
+		"JobFailed.*kubectl infra logs db":          {State: v1alpha1.GuestFailed, Cause: fault.ReasonJobFailed},
+		"DeadlineExceeded.*kubectl infra logs db":   {State: v1alpha1.GuestDeadlineExceeded, Cause: v1alpha1.ReasonDeadlineExceeded},
+	} {
+		w, infra, _ := runningGuest()
+		entry.Contract, entry.Verdict, entry.Message = "main", v1alpha1.VerdictFailed, "details"
+		infra.Status.States[0] = entry
+		p := only(t, w, now)
+		require.Regexp(t, "(?s)"+want, p.Text("kubectl infra", ""))
+	}
+}
+
+func TestFailingBackupIsAProblemWithoutTheComputeContract(t *testing.T) {
+	w, infra, _ := runningGuest()
+	w.Contracts, infra.Status.States[0].BackupProblem = nil, &v1alpha1.BackupProblem{Reason: v1alpha1.ReasonHookFailed}
+	require.Equal(t, v1alpha1.ReasonHookFailed, only(t, w, now).Reason)
 }

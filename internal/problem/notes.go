@@ -43,10 +43,16 @@ func Notes(w *Workspace, now time.Time) (notes []Problem) {
 	}
 	for _, d := range w.Deployments {
 		for _, g := range d.Guests(w.Contracts) {
+			s := Subject{d.GuestName(g.Contract, false), d.Kind.Name, d.Name, g.Contract}
+			if w.Partial && g.Current == nil && d.HasGuest(g.Contract) {
+				notes = append(notes, Problem{
+					Subject: s, Reason: ReasonUnreadable, Severity: Note, Message: "your role shows the guest's state and backups, but not the problems of its disk, memory, routes or account",
+					Remedy: "To see those, ask for a role that may list the ComputeContracts and AtprotoRepos",
+				})
+			}
 			if g.Current == nil || compute.Departing(g.Current) || compute.StoppedOrStopping(g.Current) {
 				continue
 			}
-			s := Subject{d.GuestName(g.Contract, false), d.Kind.Name, d.Name, g.Contract}
 			for _, r := range noteRules {
 				if note := s.firstMatch([]rule{r}, g.Current.Status.Conditions, now); note != nil {
 					note.Message = printable.Excerpt(note.Message, maxMessage)

@@ -34,7 +34,6 @@ const (
 	ReasonGuestEnded  = "GuestEnded"
 	ReasonDataShrank  = "DataShrank"
 	ReasonNoGuest     = "NoGuest"
-	ReasonNotApplied  = "ChangeNotApplied"
 	ReasonSlow        = "OperationOverdue"
 	ReasonHostTaken   = "HostTaken"
 	ReasonUnreadable  = "Unreadable"

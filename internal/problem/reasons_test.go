@@ -65,7 +65,7 @@ var verdicts = []struct {
 	{onGuest, "HostReachable=True", "", "HostReachable"},
 	{onGuest, "HostReachable=False", "DirectoryUnavailable PeerPDSUnavailable PeerInactive PeerUnusable", ""},
 	{onGuest, "RecordsWritable=True", "", "RecordsWritable"},
-	{onGuest, "RecordsWritable=False", "RateLimited RepoNotWritable RepoUnavailable", ""},
+	{onGuest, "RecordsWritable=False", "RateLimited RepoNotWritable RepoUnavailable ServerBusy", ""},
 	{onGuest, "PeersCurrent=False", "PeersNotDelivered", ""},
 	{onGuest, "KeysCurrent=True", "", "Delivered"},
 	{onGuest, "KeysCurrent=Unknown", "", "DeliveryPending"},
@@ -73,7 +73,7 @@ var verdicts = []struct {
 	{onGuest, "SecretCurrent=False", "NotDelivered NotApproved AgentTooOld SecretMissing SecretHookFailed", ""},
 	{onGuest, "ConnectionsCurrent=False", "NotDelivered NotApproved AgentTooOld ConnectionFailed", ""},
 	{onGuest, "ConnectionsApproved=True", "", "Approved"},
-	{onGuest, "BackedUp=True", "AgentTooOld", "BackedUp"},
+	{onGuest, "BackedUp=True", "", "BackedUp"},
 	{onGuest, "BackedUp=False", "StorageUnavailable RepositoryMissing RepositoryDamaged RepositoryFull WrongPassword Inconsistent Superseded " +
 		"BackupFailed PathMissing LinkOutsidePaths HookFailed Overdue AgentTooOld AReasonOfALaterRelease", "NoBackupYet Fenced FinalBackupFailed"},
 	{onGuest, "Restored=True", "", "Restored NothingToRestore PredecessorLost PathNotDeclared"},

@@ -29,6 +29,8 @@ type Workspace struct {
 	Key KeyState
 	// Unread contains the error for each kind that could not be read.
 	Unread map[*view.Kind]error
+	// Partial is true if the user may read only the deployments that a command names.
+	Partial bool
 }
 
 // NewWorkspace returns a workspace without objects.

@@ -2,6 +2,7 @@ package registry_test
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,7 +49,7 @@ func TestTableOfDeployments(t *testing.T) {
 				append([]any{"one", "Deploying", "1/3", "1", "self", "100d"}, wide...),
 				{"two", "<none>", "0/0", "0", "Private", "100d", "<none>", "<none>", "<none>"},
 				{"bad", "<none>", "0/0", "0", "self,Invalid", "100d", "at://a/b/self", "<none>", "<none>"},
-				{"off", "Deployed,OnHold,GuestStopped", "0/0", "0", "Private", "100d", "<none>", "<none>", "<none>"},
+				{"off", "Deployed,OnHold", "0/0", "0", "Private", "100d", "<none>", "<none>", "<none>"},
 				{"odd", `a\u009bb`, "0/0", "0", "Private", "100d", "<none>", "<none>", "<none>"},
 			},
 		},
@@ -93,21 +94,21 @@ func TestTableOfDeployments(t *testing.T) {
 }
 
 func TestPhaseColumnShowsProblemsOfGuests(t *testing.T) {
-	unreachable := metav1.Condition{Type: "GuestReachable", Status: metav1.ConditionFalse}
-	ending := metav1.Condition{Type: "Ending", Status: metav1.ConditionTrue}
-	for want, status := range map[string]v1alpha1.InfraStatus{
-		"Deployed":                              {Conditions: []metav1.Condition{{Type: "GuestReachable", Status: metav1.ConditionTrue}}},
-		"Deployed,GuestUnreachable":             {Conditions: []metav1.Condition{unreachable}},
-		"Deployed,GuestUnreachable,GuestEnding": {Conditions: []metav1.Condition{ending, unreachable}},
-		"Deployed,NotBackedUp":                  {Conditions: []metav1.Condition{{Type: "BackedUp", Status: metav1.ConditionFalse, Reason: "Overdue"}}},
-		"Deployed,GuestEnding":                  {Conditions: []metav1.Condition{ending, {Type: "BackedUp", Status: metav1.ConditionFalse, Reason: "NoBackupYet"}}},
-		"Deployed,UserDataFailed,GuestEnding":   {Conditions: []metav1.Condition{ending, {Type: "ContractsConfigured", Status: metav1.ConditionFalse}}},
-		"Deployed,GuestStopped,Suspended": {
-			Conditions: []metav1.Condition{{Type: "GuestStopped", Status: metav1.ConditionTrue}},
-			Guests:     []v1alpha1.ContractGuest{{StopReason: "Stopped"}, {StopReason: "Suspended"}},
-		},
+	failed := func(state v1alpha1.GuestState, cause string) v1alpha1.GuestStatus {
+		return v1alpha1.GuestStatus{State: state, Verdict: v1alpha1.VerdictFailed, Cause: cause}
+	}
+	for want, states := range map[string][]v1alpha1.GuestStatus{
+		"Deployed":                    {{State: v1alpha1.GuestRunning}, {State: v1alpha1.GuestStaged}},
+		"Deployed,Unreachable,Ending": {{State: v1alpha1.GuestUnreachable}, {State: v1alpha1.GuestEnding}, {State: v1alpha1.GuestUnreachable}},
+		"Deployed,NotBackedUp":        {{State: v1alpha1.GuestRunning, BackupProblem: &v1alpha1.BackupProblem{Reason: "Overdue"}}},
+		"Deployed,Stopped,Suspended":  {{State: v1alpha1.GuestStopped}, failed(v1alpha1.GuestSuspended, "Suspended")},
+		"Deployed,ReplacementFailed":  {failed(v1alpha1.GuestChanged, "ReplacementFailed")},
+		"Deploying":                   {{State: v1alpha1.GuestStarting}},
+		"Deploying,Denied":            {failed(v1alpha1.GuestDenied, "Forbidden")},
+		"Ending,Complete,Failed":      {{State: v1alpha1.GuestComplete}, failed(v1alpha1.GuestFailed, "JobFailed")},
 	} {
-		status.Phase = v1alpha1.PhaseDeployed
+		phase, _, _ := strings.Cut(want, ",")
+		status := v1alpha1.InfraStatus{Phase: v1alpha1.DeploymentPhase(phase), States: states}
 		infra := deployment.Infra().Columns.Narrow[0].Cell(&v1alpha1.Infra{Status: status})
 		job := deployment.EphemeralInfra().Columns.Narrow[0].Cell(&v1alpha1.EphemeralInfra{Status: v1alpha1.EphemeralInfraStatus{InfraStatus: status}})
 		if infra != want || job != want {

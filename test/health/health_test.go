@@ -168,7 +168,7 @@ func infraStates() []state {
 		{name: "just created", history: fresh, want: inProgress, cause: "no controller"},
 		{name: "staged", history: then(infra(v1alpha1.ContractStaged, ""), reconciled), want: current},
 		{name: "requested before the first reconcile", history: then(infra(v1alpha1.ContractStaged, ""), setState(v1alpha1.ContractRequested)), want: inProgress},
-		{name: "requested", history: requested, want: inProgress, cause: "no requester has claimed it", obstacle: "NoHost"},
+		{name: "requested", history: requested, want: inProgress, cause: "no requester has claimed the contract", obstacle: "NoHost"},
 		{name: "Secret missing", history: then(requested, secretMissing), want: inProgress, cause: "SecretMissing", obstacle: "SecretMissing"},
 		{name: "user data runs", history: then(requested, userDataRuns, after(9*time.Minute), reconciled), want: inProgress, cause: "user data", ready: yes, obstacle: "none"},
 		{name: "user data keeps running", history: then(requested, userDataRuns, after(10*time.Minute), reconciled), want: current},

@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/market"
+	modelview "socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -141,6 +142,7 @@ func (a controllerAPI) UpdateStatus(ctx context.Context, d *lifecycle.Deployment
 		kind.mapper.SetRecordStatus(next, kind.mapper.RecordStatus(v.obj))
 		if kind.ShowHold(next, v.stamp); !equality.Semantic.DeepEqual(next, v.obj) {
 			a.putView(next, v.stamp)
+			a.checkVerdicts(modelview.AsDeployment(next))
 		}
 		return nil
 	})

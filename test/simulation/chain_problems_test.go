@@ -61,6 +61,7 @@ func (c *chain) checkProblems() {
 
 func (s *site) checkSiteProblems() {
 	problems := s.problems()
+	s.checkVerdictsAgainstProblems(problems)
 	about := func(name, contract string) []problem.Problem {
 		return slices.DeleteFunc(slices.Clone(problems), func(p problem.Problem) bool { return p.Name != name || cmp.Or(p.Contract, contract) != contract })
 	}

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-0f82dfed.infras.socialweb.computer
+  name: v1alpha1-e2c49ede.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -1395,6 +1395,24 @@ spec:
                 description: GuestStatus is the state of one contract's guest. It
                   is never published.
                 properties:
+                  backupProblem:
+                    description: backupProblem is set while the guest's backups fail
+                      or are overdue.
+                    properties:
+                      message:
+                        description: message describes the problem, in at most 1024
+                          bytes.
+                        type: string
+                      reason:
+                        description: reason is a reason of the condition BackedUp.
+                        type: string
+                    required:
+                    - reason
+                    type: object
+                  cause:
+                    description: cause tells programs why the verdict is not Reached.
+                      It is a reason of Reconciling or Stalled.
+                    type: string
                   contract:
                     description: contract is the name of the contract.
                     type: string
@@ -1409,8 +1427,8 @@ spec:
                     format: date-time
                     type: string
                   message:
-                    description: message explains the state to people, in at most
-                      1024 bytes. It can quote the host or the guest.
+                    description: message explains the cause and the state to people,
+                      in at most 1024 bytes. It can quote the host or the guest.
                     type: string
                   move:
                     description: move describes the move that is due or in progress.
@@ -1435,10 +1453,9 @@ spec:
                     - reason
                     type: object
                   obstacle:
-                    description: 'obstacle is what keeps the contract''s newest guest
-                      from becoming ready, if it may not pass by itself: CheckFailed,
-                      ConnectionFailed, GuestUnreachable, NoHost, NotDelivered or
-                      SecretMissing.'
+                    description: obstacle is what keeps the step from finishing, if
+                      it may not pass by itself, such as CheckFailed, ConnectionFailed,
+                      GuestUnreachable, NoHost, NotDelivered or SecretMissing.
                     type: string
                   outdated:
                     description: outdated is true if the contract has changed since
@@ -1448,6 +1465,10 @@ spec:
                     description: price is the price of the accepted bid, or 0 for
                       a free guest.
                     type: string
+                  ready:
+                    description: ready is true if the contract does not keep the condition
+                      Ready from being True.
+                    type: boolean
                   reason:
                     description: reason tells programs why the guest has this state.
                       It is usually the reason of a condition.
@@ -1460,7 +1481,18 @@ spec:
                     description: state is Staged, Requesting, Starting, Running, Unhealthy,
                       Changed, Restoring, RestoreFailed, Moving, MoveBlocked, Stopping,
                       Stopped, Suspended, Unreachable, BootFailed, UserDataFailed,
-                      Ending, Ended, Failed, OnHold or ManagedElsewhere.
+                      Ending, Ended, Failed, Denied, OnHold or ManagedElsewhere. The
+                      guest of a job can also be Complete or DeadlineExceeded.
+                    type: string
+                  step:
+                    description: step is what the controllers are doing for the contract,
+                      such as Bidding or Configuring. It can be set although the verdict
+                      is Reached, for example while user data runs as a service.
+                    type: string
+                  verdict:
+                    description: verdict is Reached if the contract has reached its
+                      spec, Waiting if it can still do so by itself, and Failed if
+                      you must act. It applies to the generation in status.observedGeneration.
                     type: string
                   waitingSince:
                     description: waitingSince is when the contract began to wait for

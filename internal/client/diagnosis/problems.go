@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"path"
 	"slices"
 	"sync"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -53,6 +56,29 @@ func ReadWorkspace(ctx context.Context, c, contracts *client.Client) *problem.Wo
 		w.Key = ReadKeyState(ctx, contracts)
 	}
 	return w
+}
+
+// ReadNamed completes a workspace for a user whose role names single deployments. It does nothing for any other user.
+func ReadNamed(ctx context.Context, c *client.Client, w *problem.Workspace, refs []client.Reference) error {
+	if !slices.ContainsFunc(refs, func(r client.Reference) bool { return r.Kind.IsDeployment() && apierrors.IsForbidden(w.Unread[r.Kind]) }) {
+		return nil
+	}
+	w.Partial = true
+	maps.DeleteFunc(w.Unread, func(_ *view.Kind, err error) bool { return apierrors.IsForbidden(err) })
+	for _, r := range refs {
+		var d *client.Deployment
+		err := c.ReadOrUseCache(io.Discard, func(c *client.Client) (err error) {
+			d, err = c.FindDeclared(ctx, r)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(w.Deployments, func(known *client.Deployment) bool { return known.Target == d.Target }) {
+			w.Add(d.Object)
+		}
+	}
+	return nil
 }
 
 // ReadKeyState asks whether the recovery key has been exported. The state is unknown to a user who may not export the key.

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -44,7 +45,7 @@ func Backups(ctx context.Context, c *client.Client, g client.DeclaredGuest) (*Ba
 	list.Problem = g.Remembered().FinalBackupFailure
 	if !p.Running() {
 		list.Problem = cmp.Or(list.Problem, "the contract has no guest, so the list shows only the backups that the deployment's status remembers")
-	} else if c := client.DataProblem(p.Current.Status.Conditions); c != nil {
+	} else if c := compute.DataProblem(p.Current); c != nil {
 		list.Problem = c.Message
 	}
 	return list, nil
@@ -85,7 +86,10 @@ func Backup(ctx context.Context, c *client.Client, g client.DeclaredGuest, claim
 	if err := o.Instruct(ctx, p.Current, key, token); err != nil || !o.Wait || o.IsDryRun() {
 		return nil, err
 	}
-	p, err = c.FollowGuest(ctx, g, o, func(p *client.GuestPair) (client.Progress, error) {
+	_, err = c.AwaitEntry(ctx, g, o, func(ctx context.Context, e *client.Entry) (_ client.Progress, err error) {
+		if p, err = o.Contracts.Pair(ctx, e.DeclaredGuest); err != nil {
+			return client.Progress{}, err
+		}
 		if p.Current == nil || p.Current.UID != uid {
 			return client.Progress{}, errors.New("the guest has ended")
 		}
@@ -96,7 +100,10 @@ func Backup(ctx context.Context, c *client.Client, g client.DeclaredGuest, claim
 		if transfer, ok := client.TransferOf(p.Current); ok {
 			return transfer, nil
 		}
-		return client.Progress{Step: "Waiting for the backup to start"}, CheckBackup(p)
+		if slices.Contains(unavailableStates, e.Status.State) {
+			return client.Blocked("the guest cannot be backed up now: " + e.Status.Message), nil
+		}
+		return client.Progress{Step: "Waiting for the backup to start"}, checkRole(p)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the backup of %s is not complete: %w", g, err)
@@ -114,6 +121,9 @@ func Backup(ctx context.Context, c *client.Client, g client.DeclaredGuest, claim
 	}
 	return &backup, nil
 }
+
+// unavailableStates are the states in which the backup controller cannot log in to a guest.
+var unavailableStates = []v1alpha1.GuestState{v1alpha1.GuestStopped, v1alpha1.GuestSuspended, v1alpha1.GuestUnreachable}
 
 // retryFinalBackup lets the release of a guest that is off start it for its final backup.
 func retryFinalBackup(ctx context.Context, p *client.GuestPair, o *client.DataOptions) error {
@@ -163,6 +173,14 @@ func allowDrop(ctx context.Context, o *client.DataOptions, p *client.GuestPair, 
 
 // CheckBackup returns an error if the contract's guest cannot take a manual backup now.
 func CheckBackup(p *client.GuestPair) error {
+	if err := checkRole(p); err != nil {
+		return err
+	}
+	return p.Unavailable(p.Current)
+}
+
+// checkRole returns an error unless the contract has a guest that is meant to be backed up.
+func checkRole(p *client.GuestPair) error {
 	if err := p.RequireData(); err != nil {
 		return err
 	}
@@ -180,5 +198,5 @@ func CheckBackup(p *client.GuestPair) error {
 	case p.Current.Spec.Data == nil && meta.IsStatusConditionFalse(p.Deployment.Status.Conditions, v1alpha1.ConditionSecretsAgreed):
 		return errors.New(p.Deployment.ConditionMessage(v1alpha1.ConditionSecretsAgreed))
 	}
-	return p.Unavailable(p.Current)
+	return nil
 }

@@ -43,12 +43,10 @@ func SetBackupLimit(ctx context.Context, c *client.Client, g client.DeclaredGues
 	if err != nil {
 		return nil, err
 	}
-	return result, awaitResult(ctx, c, g.Contract, result, o, func(p *client.GuestPair) (client.Progress, error) {
-		switch d := p.Deployment; {
-		case !p.Running() || p.Current.Spec.Data.SizeLimit() == edited.Data.SizeLimit():
-			return client.Progress{Ready: true}, nil
-		case d.Status.ObservedGeneration < d.Meta.Generation:
-			return client.Progress{Step: "Waiting for the controller"}, nil
+	return result, awaitResult(ctx, c, g.Contract, result, o, func(ctx context.Context, e *client.Entry) (client.Progress, error) {
+		p, err := o.Contracts.Pair(ctx, e.DeclaredGuest)
+		if err != nil || !p.Running() || p.Current.Spec.Data.SizeLimit() == edited.Data.SizeLimit() {
+			return client.Progress{Ready: true}, err
 		}
 		return client.Blocked("data.maxSize is saved, but does not apply to the guest yet: see kubectl infra status " + g.Deployment.Name), nil
 	})

@@ -1,18 +1,19 @@
 package guestdata
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -90,12 +91,17 @@ func Move(ctx context.Context, c *client.Client, g client.DeclaredGuest, host st
 	if result.Changed {
 		o.Warn("bidderDids now lists only " + host + "; to let other hosts replace a failed guest, add them after the move")
 	}
-	return result, awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) {
-		if p.Spec != nil && !slices.Contains(p.Spec.BidderDIDs, host) {
+	return result, awaitReplacement(ctx, c, p, result, o, whileSpec(client.UntilReplaced, func(c *v1alpha1.Contract) bool { return slices.Contains(c.BidderDIDs, host) }))
+}
+
+// whileSpec extends a check, so that it fails if somebody takes the command's edit back.
+func whileSpec(check client.Check, hasEdit func(*v1alpha1.Contract) bool) client.Check {
+	return func(ctx context.Context, e *client.Entry) (client.Progress, error) {
+		if !hasEdit(e.Deployment.Declared(e.Contract)) {
 			return client.Progress{}, errReverted
 		}
-		return client.ReplacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return cc.Status.Winner == host })
-	})
+		return check(ctx, e)
+	}
 }
 
 func confirmMove(ctx context.Context, p *client.GuestPair, host string, o *client.DataOptions) error {
@@ -116,7 +122,7 @@ func confirmMove(ctx context.Context, p *client.GuestPair, host string, o *clien
 }
 
 // awaitReplacement is like awaitResult, for an edit that requires a new guest.
-func awaitReplacement(ctx context.Context, c *client.Client, p *client.GuestPair, result *client.DataResult, o *client.DataOptions, check func(*client.GuestPair) (client.Progress, error)) error {
+func awaitReplacement(ctx context.Context, c *client.Client, p *client.GuestPair, result *client.DataResult, o *client.DataOptions, check client.Check) error {
 	if !p.WantsGuest() {
 		advice := "kubectl infra request " + p.Args()
 		if client.EndedError(p.Deployment, p.Contract) != nil {
@@ -136,18 +142,23 @@ func awaitReplacement(ctx context.Context, c *client.Client, p *client.GuestPair
 		following.Wait = o.Wait || o.StopFirst || o.Force
 	}
 	var serving *v1alpha1.ComputeContract
-	err := awaitResult(ctx, c, p.Contract, result, &following, func(p *client.GuestPair) (client.Progress, error) {
-		serving = p.Current
-		progress, err := check(p)
-		if err == nil {
-			progress, err = s.steer(ctx, p, progress)
+	err := awaitResult(ctx, c, p.Contract, result, &following, client.Requested(func(ctx context.Context, e *client.Entry) (client.Progress, error) {
+		progress, err := check(ctx, e)
+		if err != nil {
+			return progress, err
 		}
+		now, err := o.Contracts.Pair(ctx, e.DeclaredGuest)
+		if err != nil {
+			return progress, err
+		}
+		serving = now.Current
+		progress, err = s.steer(ctx, e, now, progress)
 		progress.Ready = progress.Ready || !o.Wait && s.instructed != ""
-		return withOutage(p, progress), err
-	})
+		return progress, err
+	}))
 	result.Completed = result.Completed && o.Wait
-	if result.Completed && serving != nil {
-		client.WarnOfRestore(serving, o.Warn)
+	if gap := compute.RestoreGap(serving); result.Completed && gap != "" {
+		o.Warn(gap)
 	}
 	if changes := changedPorts(p.DeclaredGuest, p.Current, serving); changes != "" {
 		o.Warn(changes)
@@ -161,13 +172,13 @@ func awaitReplacement(ctx context.Context, c *client.Client, p *client.GuestPair
 
 // awaitResult waits until an edit has taken effect, if the options ask for that. It records the
 // outcome in the result.
-func awaitResult(ctx context.Context, c *client.Client, contract string, result *client.DataResult, o *client.DataOptions, check func(*client.GuestPair) (client.Progress, error)) error {
+func awaitResult(ctx context.Context, c *client.Client, contract string, result *client.DataResult, o *client.DataOptions, check client.Check) error {
 	if !o.Wait || o.IsDryRun() {
 		return nil
 	}
-	last, err := c.FollowGuest(ctx, client.DeclaredGuest{Deployment: result.Deployment, Contract: contract}, o, check)
+	last, err := c.AwaitEntry(ctx, client.DeclaredGuest{Deployment: result.Deployment, Contract: contract}, o, check)
 	if err == nil {
-		result.Deployment, result.Completed = last.Deployment, true
+		result.Deployment, result.Completed = last, true
 	}
 	return err
 }
@@ -214,7 +225,7 @@ func AbortMove(ctx context.Context, c *client.Client, g client.DeclaredGuest, o 
 	}
 	warnReverted(o, p, result, fields)
 	result.Changed = true
-	return result, awaitResult(ctx, c, g.Contract, result, o, func(now *client.GuestPair) (client.Progress, error) { return abortOf(now, p) })
+	return result, awaitResult(ctx, c, g.Contract, result, o, untilResumed(p.Current.UID))
 }
 
 func instructAbort(ctx context.Context, o *client.DataOptions, old *v1alpha1.ComputeContract, next v1alpha1.ContractRequest) error {
@@ -229,33 +240,34 @@ func instructAbort(ctx context.Context, o *client.DataOptions, old *v1alpha1.Com
 	return o.Instruct(ctx, old, v1alpha1.AnnotationForceMove, string(next.UID))
 }
 
-// abortOf describes an aborted move. The second argument is the state before the abort.
-func abortOf(p, before *client.GuestPair) (client.Progress, error) {
-	old := p.Current
-	failed := func(c *v1alpha1.ComputeContract) *metav1.Condition {
-		return compute.Condition(c, v1alpha1.ConditionConfigured, metav1.ConditionFalse)
+// untilResumed waits until the old guest of an aborted move continues, passes its checks and listens on its ports.
+func untilResumed(old types.UID) client.Check {
+	return func(_ context.Context, e *client.Entry) (client.Progress, error) {
+		failure := func(patience time.Duration, advice string) (client.Progress, error) {
+			p := client.Blocked("the old guest continues, but " + e.Status.Message + advice)
+			p.Patience = patience
+			return p, nil
+		}
+		switch g := e.Status; {
+		case e.Request().UID != old || !e.Deployment.HasGuest(e.Contract):
+			return client.Progress{}, fmt.Errorf("the old guest ended before the move was aborted: see kubectl infra tree %s", e.Deployment.Arg())
+		case e.HasSuccessor() && g.Cause == v1alpha1.ReasonMoveFailed: // The controller has not seen the abort yet.
+			return client.Progress{Step: fault.Steps[v1alpha1.StepAborting]}, nil
+		case !e.HasSuccessor() && g.Cause == v1alpha1.ReasonMoveAborted && e.At(v1alpha1.StepResuming):
+			return client.Progress{Step: fault.Steps[g.Step]}, nil
+		case e.HasSuccessor() || e.At(v1alpha1.StepResuming):
+			return e.Until(false), nil
+		case g.Cause == v1alpha1.ReasonUserDataFailed:
+			return failure(0, "; it does not run again: see kubectl infra logs "+e.Args())
+		case e.At(v1alpha1.StepChecking) && g.Cause == v1alpha1.ReasonCheckFailed:
+			return failure(fault.PortsPatience, "; "+compute.MessageResumed)
+		case e.At(v1alpha1.StepChecking):
+			return failure(fault.Patience, "; "+compute.MessageResumed)
+		case g.Obstacle == v1alpha1.ReasonPortsMissing:
+			return failure(fault.PortsPatience, "")
+		}
+		return client.Progress{Step: fault.Steps[e.Status.Step], Ready: !e.At(v1alpha1.StepComparingPorts)}, nil
 	}
-	switch d := p.Deployment; {
-	case !p.Running() || old.UID != before.Current.UID:
-		return client.Progress{}, fmt.Errorf("the old guest ended before the move was aborted: see kubectl infra tree %s", d.Arg())
-	case d.Status.ObservedGeneration < d.Meta.Generation:
-		return client.Progress{Step: "Waiting for the controller"}, nil
-	case old.Spec.DataRole == v1alpha1.DataFenced && p.Deployment.MoveProblem(p.Contract) != "":
-		return client.Blocked(p.Deployment.MoveProblem(p.Contract)), nil
-	case p.Next != nil && compute.Data(p.Next).Finished && !compute.Silent(p.Next):
-		return client.Progress{Obstacle: "the new guest may still serve until its host confirms its end; --force continues without that"}, nil
-	case p.Next != nil || old.Spec.DataRole == v1alpha1.DataFenced:
-		return withOutage(p, client.Progress{Step: "Stopping the new guest"}), nil
-	case failed(old) != nil && failed(before.Current) == nil:
-		return client.Progress{}, fmt.Errorf("the old guest continues, but its user data was interrupted, and does not run again: %s: see kubectl infra logs %s",
-			printable.Line(failed(old).Message), p.Args())
-	case compute.Data(old).FinalBackup == "" && !compute.MayBeFenced(old):
-		return client.ResumeOf(old), nil
-	}
-	if c := client.DataProblem(old.Status.Conditions); c != nil && compute.Data(old).Progress == nil {
-		return client.Blocked(c.Message), nil
-	}
-	return client.Progress{Step: "Continuing the old guest"}, nil
 }
 
 // reverted returns the contract without the edits that require a new guest, and the names of the
@@ -312,15 +324,4 @@ func revert[T any](changed *[]string, name string, field *T, value T) {
 	if !equality.Semantic.DeepEqual(*field, value) {
 		*field, *changed = value, append(*changed, name)
 	}
-}
-
-// withOutage replaces the progress of a replacement if that waits for the PDS.
-func withOutage(p *client.GuestPair, progress client.Progress) client.Progress {
-	if progress.Ready || progress.Blocked || progress.Bytes > 0 || p.MoveUnderWay() {
-		return progress
-	}
-	if obstacle := client.RecordsObstacle(cmp.Or(p.Next, p.Current)); obstacle != "" {
-		return client.Progress{Obstacle: obstacle}
-	}
-	return progress
 }

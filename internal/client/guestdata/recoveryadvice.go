@@ -21,7 +21,7 @@ const ExportKeyAdvice = "only this installation has its recovery key, without wh
 const sameDiskAdvice = "the backups are on the same disk as the guest, so they would be lost together. " +
 	"Store them elsewhere: sudo infra-apiserver standalone setup --backups URL"
 
-// KeyNeverExported returns false if the user may not export the key, or if the server is too old to know.
+// KeyNeverExported returns false if the user may not export the key.
 func KeyNeverExported(ctx context.Context, c *client.Client) (bool, error) {
 	response, err := c.Recovery().Keys(ctx, recovery.KeyRequest{Check: true})
 	if client.IsOutage(err) {

@@ -39,11 +39,11 @@ func Reshape(ctx context.Context, c *client.Client, g client.DeclaredGuest, edit
 	if err != nil {
 		return nil, err
 	}
-	return result, awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) {
-		if o.IgnoreChecks && p.Next == nil && p.Running() && fits(p.Current) {
-			return client.Progress{Ready: true}, nil
+	return result, awaitReplacement(ctx, c, p, result, o, func(ctx context.Context, e *client.Entry) (client.Progress, error) {
+		if o.IgnoreChecks {
+			return e.Until(e.TookOver()), nil
 		}
-		return client.ReplacementOf(p, fits)
+		return client.UntilReplaced(ctx, e)
 	})
 }
 

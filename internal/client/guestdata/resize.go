@@ -85,10 +85,5 @@ func Resize(ctx context.Context, c *client.Client, g client.DeclaredGuest, size 
 	if err != nil {
 		return nil, err
 	}
-	return result, awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) {
-		if p.Spec != nil && !isSize(p.Spec.Resources) {
-			return client.Progress{}, errReverted
-		}
-		return client.ReplacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return isSize(cc.Spec.Resources) })
-	})
+	return result, awaitReplacement(ctx, c, p, result, o, whileSpec(client.UntilReplaced, func(c *v1alpha1.Contract) bool { return isSize(c.Resources) }))
 }

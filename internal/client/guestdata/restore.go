@@ -205,11 +205,7 @@ func Restore(ctx context.Context, c *client.Client, g client.DeclaredGuest, from
 	if err != nil {
 		return nil, err
 	}
-	stored := result.Deployment.Declared(g.Contract).Data // A server of an earlier release drops the token.
-	if hasApplied(p.Current, stored) {
-		return nil, fmt.Errorf("%s has already restored %s, and the server is too old to repeat that: upgrade it, or specify more digits of the ID", p, r.Value())
-	}
-	err = awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) { return restoreOf(p, stored) })
+	err = awaitReplacement(ctx, c, p, result, o, untilRestored(edited.Data))
 	if errors.Is(err, errNoSuchBackup) && result.Changed { // The value would block the contract's next guest.
 		quiet := &client.DataOptions{FieldManager: o.FieldManager}
 		if _, failed := c.EditContract(ctx, client.DeclaredGuest{Deployment: result.Deployment, Contract: g.Contract}, p.Spec, quiet); failed != nil {
@@ -224,7 +220,7 @@ func confirmRestore(ctx context.Context, p *client.GuestPair, r *BackupRef, o *c
 	if p.Spec.PowerState == v1alpha1.PowerStopped && compute.StopBackup(p.Current) == "" {
 		return fmt.Errorf("nothing was changed, because no backup has the last changes of the stopped guest: run `kubectl infra start %s` first", p.Args())
 	}
-	if c := client.DataProblem(p.Current.Status.Conditions); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
+	if c := compute.DataProblem(p.Current); c != nil && c.Reason == v1alpha1.ReasonRepositoryMissing {
 		return fmt.Errorf("the storage has no backups of %s, so nothing was changed: correct the location, "+
 			"or start over with the guest's present data by running kubectl infra backup %s --claim", p, p.Args())
 	}
@@ -256,36 +252,12 @@ func hasApplied(cc *v1alpha1.ComputeContract, data *v1alpha1.ContractData) bool 
 	return slices.Contains(compute.Data(cc).AppliedFrom, data.RestoreKey()) && compute.Data(cc).PendingFrom != data.From
 }
 
-// restoreOf describes a restore, for which the contract has received the given data.
-func restoreOf(p *client.GuestPair, data *v1alpha1.ContractData) (client.Progress, error) {
-	value := data.From
-	if p.Spec != nil && p.Spec.Data.RestoreKey() != data.RestoreKey() {
-		return client.Progress{}, errReverted
-	}
-	for _, cc := range []*v1alpha1.ComputeContract{p.Next, p.Current} {
-		if cc == nil || cc.Spec.Data == nil || cc.Spec.Data.From != value {
-			continue
+// untilRestored waits for a restore, for which the contract has received the given data.
+func untilRestored(data *v1alpha1.ContractData) client.Check {
+	return whileSpec(func(ctx context.Context, e *client.Entry) (client.Progress, error) {
+		if e.Status.Cause == v1alpha1.ReasonBackupNotFound {
+			return client.Progress{}, fmt.Errorf("%w: %s", errNoSuchBackup, printable.Line(e.Status.Message))
 		}
-		for _, c := range cc.Status.Conditions {
-			if c.Reason == v1alpha1.ReasonBackupNotFound && c.ObservedGeneration == cc.Generation && compute.Data(cc).MissingFrom == value {
-				return client.Progress{}, fmt.Errorf("%w: %s", errNoSuchBackup, printable.Line(c.Message))
-			}
-		}
-	}
-	progress, err := client.ReplacementOf(p, func(cc *v1alpha1.ComputeContract) bool { return hasApplied(cc, data) })
-	if progress.Ready {
-		return client.StartOf(p.Current)
-	}
-	if err != nil || p.Next != nil || !p.Running() || progress.Obstacle != "" || compute.Data(p.Current).Progress != nil || compute.Data(p.Current).PendingFrom == value {
-		return progress, err
-	}
-	// The controller has not found the backup yet.
-	conditions := p.Current.Status.Conditions
-	if c := compute.DataFailure(conditions, v1alpha1.ConditionRestored); c != nil {
-		return client.Blocked(c.Message), nil
-	}
-	if c := client.DataProblem(conditions); c != nil && (c.Reason == v1alpha1.ReasonStorageUnavailable || c.Reason == v1alpha1.ReasonWrongPassword) {
-		return client.Blocked(c.Message), nil
-	}
-	return progress, nil
+		return client.UntilReady(ctx, e)
+	}, func(c *v1alpha1.Contract) bool { return c.Data.RestoreKey() == data.RestoreKey() })
 }

@@ -12,6 +12,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -33,7 +34,7 @@ type steering struct {
 }
 
 // steer returns the given progress, unless the lack of a slot describes the move better.
-func (s *steering) steer(ctx context.Context, p *client.GuestPair, progress client.Progress) (client.Progress, error) {
+func (s *steering) steer(ctx context.Context, e *client.Entry, p *client.GuestPair, progress client.Progress) (client.Progress, error) {
 	if p.Next == nil || !p.Running() || !compute.DeclaresData(p.Current) {
 		return progress, nil
 	}
@@ -42,10 +43,10 @@ func (s *steering) steer(ctx context.Context, p *client.GuestPair, progress clie
 	switch {
 	case helps && !requested:
 		progress = s.offer(p)
-	case helps && p.Deployment.MoveProblem(p.Contract) == "":
-		progress = p.ProgressOfOldGuest(client.Progress{Step: "Backing up the old guest"})
-	case requested && !helps && compute.Reason(p.Next, v1alpha1.ConditionBidderFound) == v1alpha1.ReasonNoBid:
-		return client.Blocked("the old guest is kept, because its end would not make room for the new one: " + client.BiddingOf(p.Next).Obstacle), nil
+	case helps && e.At(v1alpha1.StepBidding): // The controller has not seen the instruction yet.
+		progress = client.Progress{Step: fault.Steps[v1alpha1.StepBackingUp]}
+	case requested && !helps && e.Status.Cause == v1alpha1.ReasonNoBid:
+		return client.Blocked("the old guest is kept, because its end would not make room for the new one: " + e.Status.Message), nil
 	}
 	if s.instructed == p.Next.UID || compute.Departing(p.Next) {
 		return progress, nil
@@ -75,7 +76,7 @@ func (s *steering) offer(p *client.GuestPair) client.Progress {
 		return client.Blocked(obstacle)
 	}
 	s.StopFirst, s.instructed = true, ""
-	return client.Progress{Step: "Backing up the old guest"}
+	return client.Progress{Step: fault.Steps[v1alpha1.StepBackingUp]}
 }
 
 // checkStopFirst refuses the option StopFirst if the guest could not return, and otherwise warns of its risks.
@@ -113,11 +114,11 @@ func ContinueMove(ctx context.Context, c *client.Client, g client.DeclaredGuest,
 		return nil, err
 	}
 	result := &client.DataResult{Deployment: g.Deployment, Changed: true}
-	return result, awaitReplacement(ctx, c, p, result, o, func(now *client.GuestPair) (client.Progress, error) {
-		if now.Running() && now.Current.UID == p.Current.UID && !moveIsDue(now) {
+	return result, awaitReplacement(ctx, c, p, result, o, func(ctx context.Context, e *client.Entry) (client.Progress, error) {
+		if e.TookOver() && e.Request().UID == p.Current.UID {
 			return client.Progress{}, errReverted
 		}
-		return client.ReplacementOf(now, func(cc *v1alpha1.ComputeContract) bool { return cc.UID != p.Current.UID })
+		return client.UntilReplaced(ctx, e)
 	})
 }
 
@@ -149,5 +150,5 @@ func returnToPrevious(ctx context.Context, c *client.Client, p *client.GuestPair
 	}
 	warnReverted(o, p, result, fields)
 	o.StopFirst = true
-	return result, awaitReplacement(ctx, c, p, result, o, func(p *client.GuestPair) (client.Progress, error) { return restoreOf(p, edited.Data) })
+	return result, awaitReplacement(ctx, c, p, result, o, untilRestored(edited.Data))
 }

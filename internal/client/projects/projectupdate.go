@@ -131,7 +131,7 @@ func (u *ProjectUpdate) awaitStart(ctx context.Context, d *client.Deployment) (_
 		return nil, err
 	}
 	u.Close()
-	if g.Deployment, err = u.Client.AwaitContractReady(ctx, g, u.Options); err != nil {
+	if g.Deployment, err = u.Client.AwaitReady(ctx, g, u.Options); err != nil {
 		return nil, err
 	}
 	u.backUpNewData(ctx, g)

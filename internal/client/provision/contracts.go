@@ -169,7 +169,7 @@ func CheckRequestable(ctx context.Context, c *client.Client, d *client.Deploymen
 		if declared.State != v1alpha1.ContractStaged {
 			return ended
 		}
-		err := c.AwaitGoal(ctx, d.Target, "", client.Goal{Custom: func(d *client.Deployment) (bool, error) { return !view.IsFinal(d.PhaseOf(name)), nil }})
+		err := c.AwaitGoal(ctx, d, client.Goal{Custom: func(d *client.Deployment) (bool, error) { return !view.IsFinal(d.PhaseOf(name)), nil }})
 		if err != nil {
 			return fmt.Errorf("contract %s of %s is not Staged yet: check that the controller runs, and try again (%w)", name, d.Describe(), err)
 		}

@@ -146,16 +146,12 @@ func removeContracts(ctx context.Context, c *client.Client, d *client.Deployment
 	return err
 }
 
-// AwaitDeletion waits until the guests of a deletion have ended and their names are free.
-func AwaitDeletion(ctx context.Context, c *client.Client, x *Deletion) error {
-	d := x.Deployment
-	if x.Whole() {
-		return c.AwaitGoal(ctx, d.Target, d.Meta.UID, client.Goal{Deleted: true})
-	}
-	for _, name := range x.Contracts {
-		if err := c.AwaitGoal(ctx, d.Target, d.Meta.UID, client.Goal{Deleted: true, Contract: name}); err != nil {
-			return err
-		}
-	}
-	return nil
+// AwaitDeletion waits until the guests of a deletion have ended and their names are free, and reports their final backups.
+// If it fails while such a backup has a problem, it also returns that problem with its remedy.
+func AwaitDeletion(ctx context.Context, c *client.Client, x *Deletion, o *client.DataOptions) (obstacle string, err error) {
+	backups := &finalBackups{Deletion: x, options: o, warned: map[string]bool{}}
+	err = c.AwaitGoal(ctx, x.Deployment, client.Goal{Deleted: true, Observe: backups.observe, Custom: func(d *client.Deployment) (bool, error) {
+		return !x.Whole() && !slices.ContainsFunc(x.Contracts, d.HasContract), nil
+	}})
+	return backups.obstacle, err
 }

@@ -9,8 +9,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/client"
-	"socialweb.computer/infra-apiserver/internal/model"
-	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -66,46 +65,42 @@ func markGuests(ctx context.Context, c *client.Client, d *client.Deployment, con
 	return undo, nil
 }
 
-// FollowFinalBackups reports the final backups of a deletion until they have finished, and warns of
-// those that have a problem or fail. It ignores a ComputeContract that it cannot read. If ctx ends while
-// a backup has a problem, it returns that problem with its remedy.
-func FollowFinalBackups(ctx context.Context, x *Deletion, o *client.DataOptions) (obstacle string) {
-	for _, r := range x.Deployment.Status.Requests {
-		if !slices.Contains(x.Contracts, r.Contract) || !x.Deployment.HasData(r.Contract) {
+// finalBackups reports the final backups of a deletion, and warns of those that have a problem or fail.
+type finalBackups struct {
+	*Deletion
+	options *client.DataOptions
+	warned  map[string]bool
+	// obstacle is the present problem of a backup, with its remedy.
+	obstacle string
+}
+
+func (b *finalBackups) observe(ctx context.Context, d *client.Deployment) {
+	b.obstacle = ""
+	for _, contract := range b.Contracts {
+		g, entry := client.DeclaredGuest{Deployment: d, Contract: contract}, d.EntryOf(contract)
+		earlier := client.DeclaredGuest{Deployment: b.Deployment, Contract: contract}.Remembered().FinalBackupFailure
+		if failure := g.Remembered().FinalBackupFailure; failure != earlier && failure != "" {
+			b.warn(g.String() + ": " + failure)
+		}
+		if entry.Step != v1alpha1.StepBackingUp && entry.Step != v1alpha1.StepStartingForBackup {
 			continue
 		}
-		g, warned := client.DeclaredGuest{Deployment: x.Deployment, Contract: r.Contract}, ""
-		err := client.Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
-			cc, err := o.Contracts.ComputeContract(ctx, r.ComputeContract)
-			if err != nil || cc.UID != r.UID {
-				return true, err
-			}
-			obstacle = ""
-			switch c := compute.DataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp); {
-			case c != nil && c.Reason == v1alpha1.ReasonFinalBackupFailed:
-				o.Warn(g.String() + ": " + printable.Line(c.Message))
-				return true, nil
-			case compute.Data(cc).Finished || cc.Status.Phase.Finished():
-				return true, nil
-			case c != nil && !model.Enabled(cc.Annotations[v1alpha1.AnnotationSkipFinalBackup]):
-				obstacle = fmt.Sprintf("%s waits for its final backup, and reports %s; to give up the changes since the last backup, "+
-					"repeat the command with --skip-backup", g, printable.Line(c.Reason+": "+c.Message))
-				if warned != c.Reason {
-					warned = c.Reason
-					o.Warn(obstacle)
-				}
-			}
-			if transfer, ok := client.TransferOf(cc); ok {
-				o.Report(transfer)
-			} else if compute.StartedForBackup(cc) {
-				o.Report(client.Progress{Step: client.StepBackupStart})
-			}
-			return false, nil
-		})
-		if err != nil && ctx.Err() != nil {
-			return obstacle
+		if problem := entry.BackupProblem; problem != nil && entry.Cause == v1alpha1.ReasonBackupFailed {
+			b.obstacle = printable.Line(fmt.Sprintf("%s waits for its final backup, and reports %s: %s; to give up the changes since the last backup, "+
+				"repeat the command with --skip-backup", g, problem.Reason, problem.Message))
+			b.warn(b.obstacle)
 		}
-		obstacle = ""
+		if transfer, running := b.options.Transfer(ctx, g); running {
+			b.options.Report(transfer)
+		} else if entry.Step == v1alpha1.StepStartingForBackup {
+			b.options.Report(client.Progress{Step: fault.Steps[entry.Step]})
+		}
 	}
-	return ""
+}
+
+func (b *finalBackups) warn(message string) {
+	if !b.warned[message] {
+		b.warned[message] = true
+		b.options.Warn(printable.Line(message))
+	}
 }

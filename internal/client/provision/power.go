@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -9,12 +8,9 @@ import (
 	"slices"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -51,80 +47,67 @@ func Restart(_ *client.Deployment, c *v1alpha1.Contract) map[string]string {
 	return fields
 }
 
-// AwaitPower waits until a ComputeContract reports that a power request is applied. The host may
-// add a message, for example to report that it had to cut the power. AwaitPower then calls warn
-// with that message. It also warns if the request cannot reach the host.
-func AwaitPower(ctx context.Context, c *client.Client, name string, want v1alpha1.AwardPower, warn func(string)) error {
-	waiting := "no controller has responded; check that infra-controller is running"
-	var warned, outage string
-	var started bool
-	err := client.Poll(ctx, 100*time.Millisecond, func(ctx context.Context) (bool, error) {
-		cc, err := c.ComputeContract(ctx, name)
-		switch {
-		case apierrors.IsNotFound(err): // it may not have been created yet
-			return false, nil
-		case err != nil:
-			return false, err
-		case cc.Status.Phase.Finished() || cc.Spec.Release:
-			return false, fmt.Errorf("its guest has ended: %s", printable.Line(cc.Status.Message))
-		case cc.Spec.Power().PowerState != want.PowerState || cc.Spec.RestartToken != want.RestartToken:
-			return false, nil
+// AwaitPower waits until the host has applied the power request of a contract. It warns of each obstacle, and of a remark of
+// the host, such as that it had to cut the power. It returns the last version of the deployment.
+func AwaitPower(ctx context.Context, c *client.Client, g client.DeclaredGuest, warn func(string)) (*client.Deployment, error) {
+	want, warned := g.Deployment.Declared(g.Contract).Power(), map[string]bool{}
+	warnOnce := func(key, message string) {
+		if !warned[key] {
+			warned[key] = true
+			warn(printable.Line(message))
 		}
-		previous := outage
-		outage = client.RecordsObstacle(cc)
-		if outage != "" && outage != previous {
-			warn(outage)
-		}
-		if !started && compute.StartedForBackup(cc) && want.PowerState == v1alpha1.PowerStopped {
-			started = true
-			warn("the guest was off; " + compute.MessageBackupStart)
-		}
-		applied := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionPowerApplied)
-		switch {
-		case applied == nil:
-			if want == (v1alpha1.AwardPower{}) {
-				return true, client.StoppedError(cc)
-			}
-			return false, nil
-		case applied.ObservedGeneration != cc.Generation:
-			return false, nil
-		case applied.Reason == v1alpha1.ReasonPowerUnsupported, applied.Reason == v1alpha1.ReasonSuspended:
-			return false, errors.New(printable.Line(applied.Message))
-		}
-		waiting = printable.Line(applied.Message)
-		if applied.Status == metav1.ConditionTrue && waiting != "" {
-			warn(waiting)
-		}
-		failure := compute.DataFailure(cc.Status.Conditions, v1alpha1.ConditionBackedUp)
-		if failure != nil && want.PowerState == v1alpha1.PowerStopped && failure.Reason != warned {
-			warned = failure.Reason
-			warn("the guest is backed up before it stops unless you pass --skip-backup, and reports " + printable.Line(failure.Reason+": "+failure.Message))
-		}
-		return applied.Status == metav1.ConditionTrue, nil
-	})
-	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("timed out: %s", cmp.Or(outage, waiting))
 	}
-	return err
+	d, err := c.AwaitEntry(ctx, g, client.Quiet(), func(_ context.Context, e *client.Entry) (client.Progress, error) {
+		switch s := e.Status; {
+		case s.Cause == v1alpha1.ReasonBackupFailed, slices.Contains(fault.RecordReasons, s.Cause):
+			warnOnce(s.Cause, s.Message)
+		case e.At(v1alpha1.StepStartingForBackup):
+			warnOnce(string(s.Step), "the guest was off; "+compute.MessageBackupStart)
+		}
+		return powerProgress(e, want)
+	})
+	if err != nil {
+		return d, err
+	}
+	if p, err := c.Pair(ctx, client.DeclaredGuest{Deployment: d, Contract: g.Contract}); err == nil && compute.PowerRemark(p.Current) != "" {
+		warn(printable.Line(compute.PowerRemark(p.Current)))
+	}
+	return d, nil
+}
+
+func powerProgress(e *client.Entry, want v1alpha1.AwardPower) (client.Progress, error) {
+	s, d := e.Status, e.Deployment
+	off := slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == e.Contract && g.StopReason != "" })
+	stops, inDowntime := want.PowerState == v1alpha1.PowerStopped, s.Move != nil && e.HasSuccessor() && s.Move.Step != 1 && !off
+	switch c := d.Declared(e.Contract); {
+	case c == nil || !d.HasGuest(e.Contract) && !d.AwaitsGuest(e.Contract):
+		return client.Progress{}, fmt.Errorf("its guest has ended: %s", printable.Line(s.Message))
+	case (c.Power().PowerState == v1alpha1.PowerStopped) != stops:
+		return client.Progress{}, errors.New("somebody has changed its powerState in the meantime")
+	case s.Obstacle == v1alpha1.ReasonPowerUnsupported, s.Obstacle == v1alpha1.ReasonSuspended:
+		return client.Progress{}, errors.New(printable.Line(s.Message))
+	case e.At(v1alpha1.StepChangingPower, v1alpha1.StepStartingForBackup) && s.State != v1alpha1.GuestOnHold:
+		p := e.Until(false)
+		p.Blocked = false // The stop continues without its backup after a while, and other failures do not keep it from succeeding.
+		return p, nil
+	case off && !stops:
+		return client.Blocked(s.Message), nil
+	}
+	return e.Until(d.HasGuest(e.Contract) && off == stops && !inDowntime), nil
 }
 
 // AwaitServices waits until the checks of a project's running guest have a result. It returns an error unless they pass.
-func AwaitServices(ctx context.Context, c *client.Client, name string) error {
-	result := errors.New("the state of the project's services is unknown: see kubectl infra status")
-	_ = client.Poll(ctx, client.ContractPollInterval, func(ctx context.Context) (bool, error) {
-		cc, err := c.ComputeContract(ctx, name)
-		if err != nil {
-			return false, err
+func AwaitServices(ctx context.Context, c *client.Client, g client.DeclaredGuest) error {
+	_, err := c.AwaitEntry(ctx, g, client.Quiet(), client.Requested(func(_ context.Context, e *client.Entry) (client.Progress, error) {
+		if e.Status.State == v1alpha1.GuestUnhealthy || !e.Deployment.HasGuest(e.Contract) {
+			return client.Progress{}, errors.New(printable.Line(e.Status.Message))
 		}
-		health := compute.Health(cc)
-		if health == nil || health.Status == metav1.ConditionTrue || cc.Spec.PowerState == v1alpha1.PowerStopped {
-			result = nil
-			return true, nil
-		}
-		result = fmt.Errorf("the project's services do not work: %s", printable.Line(health.Message))
-		return health.Status == metav1.ConditionFalse || compute.Departing(cc), nil
-	})
-	return result
+		return e.Until(!e.At(v1alpha1.StepConfiguring, v1alpha1.StepChecking)), nil
+	}))
+	if err != nil {
+		return fmt.Errorf("the project's services do not work: %w", err)
+	}
+	return nil
 }
 
 // CheckStartable returns an error unless a contract has a guest, or is waiting for one.

@@ -28,7 +28,7 @@ func AwaitStateObserved(ctx context.Context, c *client.Client, d *client.Deploym
 
 	ctx, cancel := context.WithTimeout(ctx, client.StageTimeout)
 	defer cancel()
-	err := c.AwaitGoal(ctx, d.Target, "", client.Goal{Custom: observed})
+	err := c.AwaitGoal(ctx, d, client.Goal{Custom: observed})
 	switch {
 	case err == nil, client.IsAbsent(err): // Staging a contract can end an EphemeralInfra.
 		return nil

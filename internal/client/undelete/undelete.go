@@ -261,19 +261,19 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 	if u.NoWait {
 		return nil
 	}
-	if err := u.awaitGuest(ctx, name); err != nil {
+	d, err := u.awaitGuest(ctx, name)
+	if err != nil {
 		return err
 	}
-	d, err := u.client.Deployment(ctx, u.Target)
-	if err == nil && d.IsProject() {
+	if d.IsProject() {
 		fmt.Fprintln(u.Messages, "Waiting for the project's services")
 		limited, cancel := context.WithTimeout(ctx, servicesTimeout)
 		defer cancel()
-		if err := provision.AwaitServices(limited, u.client, name); err != nil { // An error would end the guest that has just returned.
+		if err := provision.AwaitServices(limited, u.client, client.DeclaredGuest{Deployment: d, Contract: u.Contract}); err != nil { // An error would end the guest that has just returned.
 			fmt.Fprintf(u.Messages, "Warning: %v\n", err)
 		}
 	}
-	if err == nil && d.HasData(u.Contract) {
+	if d.HasData(u.Contract) {
 		fmt.Fprintf(u.Messages, "Warning: the guest has the files of its kept disk, and no backup was restored. If another guest has had the contract since, "+
 			"backups are refused until you run: kubectl infra backup %s %s --claim\n", u.Target.Arg(), u.Contract)
 	}

@@ -19,6 +19,8 @@ import (
 
 const (
 	undeletePollInterval = 100 * time.Millisecond
+	// quietWait is how long undelete waits before it says for what.
+	quietWait = 3 * time.Second
 	// finalizerGrace is how long undelete waits for the finalizers of other controllers.
 	finalizerGrace = 30 * time.Second
 )
@@ -86,7 +88,7 @@ func (u *undeletion) ending(d *client.Deployment) bool {
 // poll waits for a condition. If the wait takes more than a few seconds, it prints the given
 // description of the condition.
 func (u *undeletion) poll(ctx context.Context, what string, done wait.ConditionWithContextFunc) error {
-	const quiet, maxInterval = 3 * time.Second, 2 * time.Second
+	const maxInterval = 2 * time.Second
 	started, reported := time.Now(), false
 	for {
 		ok, err := done(ctx)
@@ -98,7 +100,7 @@ func (u *undeletion) poll(ctx context.Context, what string, done wait.ConditionW
 			return fmt.Errorf("stopped waiting for %s; see `kubectl infra tree %s`: %w", what, u.Target.Arg(), ctx.Err())
 		case err != nil:
 			return err
-		case !reported && waited > quiet:
+		case !reported && waited > quietWait:
 			reported = true
 			fmt.Fprintf(u.Messages, "Waiting for %s\n", what)
 		}
@@ -109,24 +111,38 @@ func (u *undeletion) poll(ctx context.Context, what string, done wait.ConditionW
 	}
 }
 
-// awaitGuest waits until the deployment shows the guest of a ComputeContract as deployed.
-func (u *undeletion) awaitGuest(ctx context.Context, name string) error {
-	return u.poll(ctx, "the host to start the guest", func(ctx context.Context) (bool, error) {
-		cc, err := u.client.ComputeContract(ctx, name)
-		switch {
+// awaitGuest waits until the deployment shows the guest of a ComputeContract as deployed, and returns that version.
+func (u *undeletion) awaitGuest(ctx context.Context, name string) (*client.Deployment, error) {
+	d, err := u.client.Deployment(ctx, u.Target)
+	if err != nil {
+		return nil, err
+	}
+	started, reported := time.Now(), false
+	o := &client.DataOptions{Report: func(client.Progress) {
+		if !reported && time.Since(started) > quietWait {
+			reported = true
+			fmt.Fprintln(u.Messages, "Waiting for the host to start the guest")
+		}
+	}}
+	d, err = u.client.AwaitEntry(ctx, client.DeclaredGuest{Deployment: d, Contract: u.Contract}, o, func(ctx context.Context, e *client.Entry) (client.Progress, error) {
+		// The contract can be requested before the controller has found the ComputeContract.
+		switch cc, err := u.client.ComputeContract(ctx, name); {
 		case apierrors.IsNotFound(err):
-			return false, errors.New("the request was withdrawn, because the contract was changed: run the command again")
+			return client.Progress{}, errors.New("the request was withdrawn, because the contract was changed: run the command again")
 		case err != nil:
-			return false, err
+			return client.Progress{}, err
 		case cc.Status.Phase.Finished():
 			// If the contract stayed Requested, its replace policy would rent a new guest.
 			failure := fmt.Errorf("%s; %s stays Staged, and any backups are listed by: kubectl infra backups %[2]s", cc.Status.Message, u.Target.Arg()+"/"+u.Contract)
-			return false, errors.Join(failure, u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractStaged}))
-		case cc.Status.Phase != v1alpha1.ComputeHeld:
-			return false, nil
+			return client.Progress{}, errors.Join(failure, u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractStaged}))
+		default:
+			p := e.Until(e.Request().UID == cc.UID && e.Deployment.HasGuest(e.Contract))
+			p.Blocked = false // An error would end the guest that is returning.
+			return p, nil
 		}
-		d, err := u.client.Deployment(ctx, u.Target)
-		return err == nil && d.PhaseOf(u.Contract) == v1alpha1.ContractPhaseDeployed &&
-			slices.ContainsFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.UID == cc.UID }), err
 	})
+	if err != nil && ctx.Err() != nil {
+		return nil, fmt.Errorf("stopped waiting for the host to start the guest; see `kubectl infra tree %s`: %w", u.Target.Arg(), ctx.Err())
+	}
+	return d, err
 }

@@ -42,7 +42,9 @@ func testDeletedWhileAwaited(t *testing.T, p plugin) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	remove := sync.OnceFunc(func() { assert.NoError(t, c.API.Infras().Delete(ctx, "vanishing", metav1.DeleteOptions{})) })
-	_, err = c.AwaitReady(ctx, client.Target{Kind: client.Infras, Name: "vanishing"}, func(client.Progress) { remove() })
+	d, err := c.Deployment(ctx, client.Target{Kind: client.Infras, Name: "vanishing"})
+	require.NoError(t, err)
+	_, err = c.AwaitReady(ctx, client.DeclaredGuest{Deployment: d, Contract: "a"}, &client.DataOptions{Report: func(client.Progress) { remove() }})
 	require.True(t, client.IsAbsent(err), "error = %v, want NotFound", err)
 }
 

@@ -51,7 +51,7 @@ func TestChecksDecideReadiness(t *testing.T) {
 
 	create := p.background(t, "create", "app", "--data", "/root/db", "--check", port, "--check", port+"/healthz", "--check", "test -e /root/db/up && date >/root/db/seen")
 	create.shows(t, `check 3 \(command test\): exit code 1`)
-	require.Contains(t, table("infras"), "Deployed,ChecksPending")
+	require.Contains(t, table("infras"), "Deployed,Starting")
 	require.Contains(t, p.do(t.Context(), "status").err, "app is still Starting: ")
 	p.run(t, "exec", "app", "--", "touch", "/root/db/up")
 	create.shows(t, "app created")

@@ -19,7 +19,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client/provision"
 	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/internal/util/units"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // createOptions contains the flags of `kubectl infra create`.
@@ -213,33 +212,14 @@ func (o *createOptions) awaitData(ctx context.Context, f *factory, c *client.Cli
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	id, err := c.AwaitData(ctx, client.DeclaredGuest{Deployment: d, Contract: o.contractName()}, data)
-	from, _ := v1alpha1.ParseFrom(d.Declared(o.contractName()).Data.From) // The server has validated the value.
-	switch {
-	case err != nil || id == "":
-	case o.from == "":
+	if err == nil && id != "" && o.from == "" {
 		remedy := "to start empty, run kubectl infra restore " + path.Join(d.Name, o.contract) + " --from none"
 		if o.needsDeploy {
 			remedy = "deploy replaces only the data that you name with --replace-data"
 		}
 		data.Warn(fmt.Sprintf("an earlier guest with this name has left backups, so the guest has the data of backup %s; %s", view.ShortID(id), remedy))
-	case from.None || !strings.HasPrefix(id, from.ID):
-		return fmt.Errorf("an earlier guest with this name has already used this --from, so this guest has the data of backup %s instead: "+
-			"upgrade the server, or choose another name", view.ShortID(id))
 	}
 	return err
-}
-
-func (o *createOptions) awaitGuest(ctx context.Context, f *factory, c *client.Client, d *client.Deployment, p *progress) (*client.Deployment, error) {
-	if o.contract == "" {
-		return o.await(ctx, c, d.Target, p)
-	}
-	data, err := f.dataOptions(c, o.Streams, p)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, o.timeout)
-	defer cancel()
-	return c.AwaitContractReady(ctx, client.DeclaredGuest{Deployment: d, Contract: o.contract}, data)
 }
 
 func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment) error {
@@ -282,7 +262,7 @@ func (o *createOptions) run(cmd *cobra.Command, f *factory, d *client.Deployment
 	p.show("Requesting a guest for " + d.Describe())
 	var ready *client.Deployment
 	if err = o.awaitData(ctx, f, c, created, p); err == nil {
-		ready, err = o.awaitGuest(ctx, f, c, created, p)
+		ready, err = o.await(ctx, c, client.DeclaredGuest{Deployment: created, Contract: o.contractName()}, p)
 	}
 	p.show("")
 	if err != nil {

@@ -105,7 +105,7 @@ func testCreateWithoutController(t *testing.T, p plugin) {
 	require.Nil(t, p.get(t, "late").Spec.Contracts[0].VMReadyTimeoutSec)
 
 	waiting := p.background(t, "create", "public", "--public")
-	waiting.shows(t, "Waiting for bids")
+	waiting.shows(t, "Waiting for the controller")
 	require.Equal(t, interrupted, waiting.interrupt())
 	waiting.shows(t, "kubectl infra delete public")
 	require.NotNil(t, p.get(t, "public").Spec.Record)

@@ -2,17 +2,13 @@ package kubectlinfra
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/creack/pty"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
@@ -53,116 +49,6 @@ func TestDataCommands(t *testing.T) {
 			run(t, p)
 		})
 	}
-}
-
-// dataGuest is an Infra with the contract "db", whose guest is running and has two backups.
-type dataGuest struct {
-	plugin
-	name string
-}
-
-func (p plugin) dataGuest(t *testing.T, name string) dataGuest {
-	t.Helper()
-	_, err := p.Client.SocialwebV1alpha1().Infras().Create(t.Context(), &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{
-		Private: new(true), Backups: []v1alpha1.ContractBackup{{Contract: "db"}},
-		Contracts: []v1alpha1.Contract{{
-			Name: "db", State: v1alpha1.ContractRequested, Replace: v1alpha1.ReplaceOnChange, Data: &v1alpha1.ContractData{Paths: []string{"/srv"}},
-		}},
-	}}, metav1.CreateOptions{})
-	require.NoError(t, err)
-	g := dataGuest{p, name}
-	old := g.addGuest(t, "old", p.PDS.DID, v1alpha1.DataActive, 1)
-	g.report(t, func(s *v1alpha1.InfraStatus) {
-		s.Contracts = []v1alpha1.ContractStatus{{Name: "db", Phase: v1alpha1.ContractPhaseDeployed, Winner: p.PDS.DID}}
-		s.Requests, s.Guests = old, []v1alpha1.ContractGuest{{Contract: "db", Award: "key"}}
-	})
-	return g
-}
-
-// addGuest creates a ComputeContract, and returns its entry for the Infra's status.
-func (g dataGuest) addGuest(t *testing.T, which, host string, role v1alpha1.DataRole, generation int64, changes ...func(*v1alpha1.ComputeContract)) []v1alpha1.ContractRequest {
-	t.Helper()
-	o := g.get(t, g.name)
-	cc := &v1alpha1.ComputeContract{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: g.name + "-" + which, Labels: map[string]string{v1alpha1.LabelName: g.name, v1alpha1.LabelContract: "db"},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(o, v1alpha1.SchemeGroupVersion.WithKind("Infra"))},
-		},
-		Spec: v1alpha1.ComputeContractSpec{Data: o.Spec.Contracts[0].Data, Backup: &v1alpha1.BackupLocation{Repository: g.name + "/db"}, DataRole: role},
-	}
-	for _, change := range changes {
-		change(cc)
-	}
-	cc, err := g.Client.SocialwebV1alpha1().ComputeContracts().Create(t.Context(), cc, metav1.CreateOptions{})
-	require.NoError(t, err)
-	g.status(t, which, func(s *v1alpha1.ComputeContractStatus) {
-		s.Phase, s.Winner, s.Receipt = v1alpha1.ComputeHeld, host, &v1alpha1.ContractReceipt{URI: "at://" + host + "/computer.socialweb.market.receipt/3k"}
-		if generation == 0 {
-			s.Phase = v1alpha1.ComputeRequesting
-		}
-		s.Data = &v1alpha1.GuestDataStatus{Generation: generation, Backups: []v1alpha1.Backup{
-			{ID: newerID, Time: metav1.NewTime(time.Now().Add(-5*time.Hour - time.Second)), Size: 3 << 20, Kind: v1alpha1.BackupManual, Generation: 1},
-			{ID: olderID, Time: metav1.NewTime(time.Now().Add(-9 * time.Hour)), Kind: v1alpha1.BackupScheduled, Generation: 1, Inconsistent: true},
-		}}
-	})
-	return []v1alpha1.ContractRequest{{Contract: "db", ComputeContract: cc.Name, UID: cc.UID}}
-}
-
-// report changes the Infra's status, and marks the present spec as observed.
-func (g dataGuest) report(t *testing.T, change func(*v1alpha1.InfraStatus)) {
-	t.Helper()
-	generation := g.get(t, g.name).Generation
-	g.observe(t, g.name, func(s *v1alpha1.InfraStatus) {
-		s.ObservedGeneration = generation
-		change(s)
-	})
-}
-
-func (g dataGuest) guest(t *testing.T, which string) *v1alpha1.ComputeContract {
-	t.Helper()
-	cc, err := g.Client.SocialwebV1alpha1().ComputeContracts().Get(t.Context(), g.name+"-"+which, metav1.GetOptions{})
-	require.NoError(t, err)
-	return cc
-}
-
-// instructions returns the annotations of the old guest that instruct the controllers.
-func (g dataGuest) instructions(t *testing.T) map[string]string {
-	t.Helper()
-	annotations := g.guest(t, "old").Annotations
-	maps.DeleteFunc(annotations, func(key, _ string) bool { return !strings.HasPrefix(key, "infra.socialweb.computer/") })
-	return annotations
-}
-
-func (g dataGuest) status(t *testing.T, which string, change func(*v1alpha1.ComputeContractStatus)) {
-	t.Helper()
-	require.NoError(t, retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		cc := g.guest(t, which)
-		change(&cc.Status)
-		_, err := g.Client.SocialwebV1alpha1().ComputeContracts().UpdateStatus(t.Context(), cc, metav1.UpdateOptions{})
-		return err
-	}))
-}
-
-func (g dataGuest) contract(t *testing.T) v1alpha1.Contract {
-	t.Helper()
-	return g.get(t, g.name).Spec.Contracts[0]
-}
-
-// typing runs a command on a terminal, at which the user gives the answer.
-func (p plugin) typing(t *testing.T, answer string, args ...string) result {
-	t.Helper()
-	keyboard, terminal, err := pty.Open()
-	require.NoError(t, err)
-	t.Cleanup(func() { _, _ = keyboard.Close(), terminal.Close() })
-	_, err = keyboard.WriteString(answer)
-	require.NoError(t, err)
-	var out, errOut strings.Builder
-	code := Run(t.Context(), append([]string{"--kubeconfig", p.Kubeconfig}, args...), Streams{In: terminal, Out: &out, Err: &errOut})
-	return result{out.String(), errOut.String(), code}
-}
-
-func condition(kind string, status metav1.ConditionStatus, reason, message string) []metav1.Condition {
-	return []metav1.Condition{{Type: kind, Status: status, Reason: reason, Message: message, LastTransitionTime: metav1.Now()}}
 }
 
 func testBackup(t *testing.T, p plugin) {
@@ -215,6 +101,9 @@ func testBackups(t *testing.T, p plugin) {
 	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
 		s.Conditions = condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonHookFailed, "fix the hook")
 	})
+	g.report(t, func(s *v1alpha1.InfraStatus) {
+		s.States[0].BackupProblem = &v1alpha1.BackupProblem{Reason: v1alpha1.ReasonHookFailed, Message: "fix the hook"}
+	})
 	require.Regexp(t, `5h ago \(HookFailed\) .* fix the hook\n$`, p.run(t, "list", g.name, "-o", "wide"))
 	require.Regexp(t, "^Warning: fix the hook; the list comes from the status: .*no requester has answered", p.do(t.Context(), "backups", g.name).err)
 	require.Contains(t, p.run(t, "tree", g.name), "BackedUp=False, HookFailed: fix the hook")
@@ -244,7 +133,7 @@ func testMove(t *testing.T, p plugin) {
 		s.Data.Progress = &v1alpha1.DataProgress{Operation: v1alpha1.OperationRestore, Bytes: 2 << 20, TotalBytes: 3 << 20}
 	})
 	g.report(t, func(s *v1alpha1.InfraStatus) {
-		s.Replacements, s.States = next, []v1alpha1.GuestStatus{{Contract: "db", State: v1alpha1.GuestMoving, Since: metav1.Now()}}
+		s.Replacements, s.States = next, entry(v1alpha1.GuestMoving, v1alpha1.VerdictWaiting, "Moving", v1alpha1.StepRestoring, "")
 	})
 	b.shows(t, "Restoring the data: 2Mi of 3Mi\n")
 	require.Regexp(t, `\nmoving +Moving `, p.run(t, "list", g.name))
@@ -253,7 +142,9 @@ func testMove(t *testing.T, p plugin) {
 	g.status(t, "new", func(s *v1alpha1.ComputeContractStatus) {
 		s.Phase, s.Data.Progress, s.Data.Generation = v1alpha1.ComputeHeld, nil, 2
 	})
-	g.report(t, func(s *v1alpha1.InfraStatus) { s.Requests, s.Replacements, s.States = next, nil, nil })
+	g.report(t, func(s *v1alpha1.InfraStatus) {
+		s.Requests, s.Replacements, s.States = next, nil, entry(v1alpha1.GuestRunning, v1alpha1.VerdictReached, "", "", "")
+	})
 	b.shows(t, "contract/db moved\n")
 }
 
@@ -268,11 +159,8 @@ func testAbortMove(t *testing.T, p plugin) {
 		c.BidderDIDs, c.Image, c.Ports = []string{otherBidder}, "other", []v1alpha1.ContractPort{{Name: "http", Port: 80}}
 	})
 	next := g.addGuest(t, "new", otherBidder, v1alpha1.DataActive, 2)
-	g.status(t, "new", func(s *v1alpha1.ComputeContractStatus) {
-		s.Conditions = condition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, "exit code 7")
-	})
 	g.report(t, func(s *v1alpha1.InfraStatus) {
-		s.Replacements, s.States = next, []v1alpha1.GuestStatus{{Contract: "db", State: v1alpha1.GuestMoveBlocked, Since: metav1.Now()}}
+		s.Replacements, s.States = next, entry(v1alpha1.GuestMoveBlocked, v1alpha1.VerdictFailed, v1alpha1.ReasonMoveFailed, "", "user data failed: exit code 7")
 	})
 	require.Regexp(t, `(?s)user data failed: exit code 7.*kubectl infra move aborted db --abort`, p.do(t.Context(), "move", g.name, "--to", otherBidder).err)
 	require.Regexp(t, `\naborted +Move blocked `, p.run(t, "list", g.name))
@@ -283,18 +171,23 @@ func testAbortMove(t *testing.T, p plugin) {
 	b.shows(t, "Waiting for the controller")
 	require.Equal(t, "aborted-new", g.guest(t, "old").Annotations[v1alpha1.AnnotationAbortMove])
 	require.Equal(t, before, g.contract(t))
-	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = nil })
+	g.report(t, func(*v1alpha1.InfraStatus) {})
+	b.shows(t, "Stopping the new guest") // The failure of the move is not the result of the abort.
+	g.report(t, func(s *v1alpha1.InfraStatus) {
+		s.Replacements, s.States = nil, entry(v1alpha1.GuestRunning, v1alpha1.VerdictReached, "", v1alpha1.StepComparingPorts, "")
+	})
+	b.shows(t, "Waiting for the old guest's ports")
+	g.report(t, func(s *v1alpha1.InfraStatus) { s.States[0].Step = "" })
 	b.shows(t, "contract/db move aborted\n")
 
 	// The move has interrupted the user data of the old guest.
-	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = next })
+	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements, s.States[0].Step = next, v1alpha1.StepAborting })
 	b = p.background(t, "move", g.name, "--abort")
 	b.shows(t, "Stopping the new guest")
-	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
-		s.Conditions = condition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, "exit code 125")
+	g.report(t, func(s *v1alpha1.InfraStatus) {
+		s.Replacements, s.States = nil, entry(v1alpha1.GuestUserDataFailed, v1alpha1.VerdictFailed, v1alpha1.ReasonUserDataFailed, "", "exit code 125")
 	})
-	g.report(t, func(s *v1alpha1.InfraStatus) { s.Replacements = nil })
-	b.shows(t, "was interrupted, and does not run again: exit code 125")
+	b.shows(t, "exit code 125; it does not run again")
 }
 
 // Each command is invalid for the guest. It must name the remedy, and must not change the contract.
@@ -367,13 +260,8 @@ func testRestore(t *testing.T, p plugin) {
 	const missing = "gone/guest@cccccccc"
 	b = p.background(t, "restore", g.name, "--from", "gone@cccccccc")
 	b.shows(t, "(?s)only the controller can check.*Waiting for the controller")
-	cc := g.guest(t, "new")
-	cc.Spec.Data.From = missing
-	cc, err := p.Client.SocialwebV1alpha1().ComputeContracts().Update(t.Context(), cc, metav1.UpdateOptions{})
-	require.NoError(t, err)
-	g.status(t, "new", func(s *v1alpha1.ComputeContractStatus) {
-		s.Conditions = condition(v1alpha1.ConditionRestored, metav1.ConditionFalse, v1alpha1.ReasonBackupNotFound, "correct "+missing)
-		s.Conditions[0].ObservedGeneration, s.Data.MissingFrom = cc.Generation, missing
+	g.report(t, func(s *v1alpha1.InfraStatus) {
+		s.States = entry(v1alpha1.GuestRunning, v1alpha1.VerdictFailed, v1alpha1.ReasonBackupNotFound, v1alpha1.StepFindingBackup, "correct "+missing)
 	})
 	b.shows(t, "the backup does not exist: correct "+missing+"; the contract was reverted\n")
 	require.Equal(t, second, g.contract(t).Data.RestoreKey())
@@ -426,8 +314,10 @@ func testSkipBackup(t *testing.T, p plugin) {
 func testDeleteWithFailingBackup(t *testing.T, p plugin) {
 	g := p.dataGuest(t, "stuck")
 	p.change(t, g.name, func(o *v1alpha1.Infra) { o.Finalizers = append(o.Finalizers, "example.com/keep") })
-	g.status(t, "old", func(s *v1alpha1.ComputeContractStatus) {
-		s.Conditions = condition(v1alpha1.ConditionBackedUp, metav1.ConditionFalse, v1alpha1.ReasonPathMissing, "no /srv/bd")
+	p.run(t, "delete", g.name, "--wait=false")
+	g.report(t, func(s *v1alpha1.InfraStatus) {
+		s.States = entry(v1alpha1.GuestEnding, v1alpha1.VerdictWaiting, v1alpha1.ReasonBackupFailed, v1alpha1.StepBackingUp, "")
+		s.States[0].BackupProblem = &v1alpha1.BackupProblem{Reason: v1alpha1.ReasonPathMissing, Message: "no /srv/bd"}
 	})
 	r := p.do(t.Context(), "delete", g.name, "--timeout=2s")
 	require.Equal(t, 1, r.code)

@@ -99,8 +99,7 @@ func (o *deleteOptions) run(ctx context.Context, f *factory, c *client.Client, p
 	limited, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	for _, x := range plan {
-		obstacle := provision.FollowFinalBackups(limited, x, data)
-		switch err := provision.AwaitDeletion(limited, c, x); {
+		switch obstacle, err := provision.AwaitDeletion(limited, c, x, data); {
 		case err == nil:
 		case ctx.Err() != nil:
 			return &exit{code: interrupted}

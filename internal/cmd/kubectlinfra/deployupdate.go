@@ -98,7 +98,7 @@ func (r *deployRun) warnOfRecovery(ctx context.Context, g client.DeclaredGuest) 
 func (r *deployRun) awaitFirstGuest(ctx context.Context, d *client.Deployment) (started *client.Deployment, _ error) {
 	err := r.awaitData(ctx, r.factory, r.client, d, r.steps)
 	if err == nil {
-		started, err = r.client.AwaitGuestStart(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}, r.options)
+		started, err = r.client.AwaitEntry(ctx, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract}, r.options, client.Requested(client.UntilDeployed))
 	}
 	if err == nil {
 		return started, nil

@@ -130,12 +130,12 @@ func readScript(flag, name, expected string) (string, error) {
 }
 
 // await reports the progress until the guest is ready, and returns the deployment.
-func (o *guestFlags) await(ctx context.Context, c *client.Client, t client.Target, p *progress) (*client.Deployment, error) {
+func (o *guestFlags) await(ctx context.Context, c *client.Client, g client.DeclaredGuest, p *progress) (*client.Deployment, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	current, err := c.AwaitReady(ctx, t, p.update)
-	if err != nil && ctx.Err() != nil {
-		return nil, fmt.Errorf("the guest was not ready after %s: raise --timeout, or fix the cause%s", o.timeout, c.NotReadyReason(ctx, t))
+	current, err := c.AwaitReady(ctx, g, &client.DataOptions{Report: p.update})
+	if _, late := errors.AsType[*client.TimeoutError](err); late {
+		return nil, fmt.Errorf("the guest was not ready after %s, so raise --timeout, or fix the cause: %w", o.timeout, err)
 	}
 	return current, err
 }

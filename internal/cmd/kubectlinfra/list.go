@@ -73,7 +73,7 @@ func (o *listOptions) run(ctx context.Context, f *factory, p *guestPrinter, sele
 	stop := f.reportSlowServer()
 	var l *client.GuestList
 	err = c.ReadOrUseCache(o.Err, func(c *client.Client) (err error) {
-		l, err = c.ListGuests(ctx, contracts)
+		l, err = c.ListGuests(ctx, contracts, refs...)
 		return err
 	})
 	stop()
@@ -94,9 +94,6 @@ func (o *listOptions) run(ctx context.Context, f *factory, p *guestPrinter, sele
 	}
 	guests := selected(l)
 	switch {
-	case len(guests) > 0 && l.ContractsErr != nil:
-		fmt.Fprintf(o.Err, "Warning: prices and some states are not shown, because the ComputeContracts cannot be read; "+
-			"if another cluster serves them, use --contracts-kubeconfig (%v)\n", l.ContractsErr)
 	case len(guests) > 0 || !p.isTable():
 	case len(refs) > 0 || !selector.Empty() || f.ephemeral:
 		fmt.Fprintln(o.Err, "No guests match.")

@@ -20,7 +20,7 @@ func testLostLog(t *testing.T, p plugin) {
 	})
 	g.report(t, func(s *v1alpha1.InfraStatus) {
 		s.Requests, s.Contracts[0].Phase = job, v1alpha1.ContractPhaseFailed
-		s.States = []v1alpha1.GuestStatus{{Contract: "db", State: v1alpha1.GuestFailed, Since: metav1.Now()}}
+		s.States = entry(v1alpha1.GuestFailed, v1alpha1.VerdictFailed, v1alpha1.ReasonFailed, "", "")
 		s.Conditions = condition(model.ConditionStalled, metav1.ConditionTrue, v1alpha1.ReasonFailed, "these contracts have failed: db")
 		s.Conditions[0].ObservedGeneration = s.ObservedGeneration
 	})

@@ -12,8 +12,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
-	"socialweb.computer/infra-apiserver/internal/util/find"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // powerCommand is one run of a verb that changes the power state of guests.
@@ -70,54 +68,36 @@ func (m *powerCommand) awaitAll(ctx context.Context, c *client.Client, d *client
 		if !slices.Contains(contracts, contract.Name) {
 			continue
 		}
-		if err := m.awaitContract(ctx, c, d, contract); err != nil {
+		if err := m.awaitContract(ctx, c, client.DeclaredGuest{Deployment: d, Contract: contract.Name}); err != nil {
 			errs = append(errs, fmt.Errorf("the change is saved for all selected contracts, but for contract %s, %w", contract.Name, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (m *powerCommand) awaitContract(ctx context.Context, c *client.Client, d *client.Deployment, contract *v1alpha1.Contract) error {
-	request := requestOf(d, contract.Name)
-	switch absent := provision.CheckStartable(d, contract.Name); {
-	case absent != nil && (m.stops() || m.all), m.stops() && !d.HasGuest(contract.Name) && request.ComputeContract == "":
-		fmt.Fprintf(m.Err, "Warning: contract %s has no guest, so the change applies to its next guest\n", contract.Name)
+func (m *powerCommand) awaitContract(ctx context.Context, c *client.Client, g client.DeclaredGuest) (err error) {
+	d, computeContract := g.Deployment, g.Request().ComputeContract
+	switch absent := provision.CheckStartable(d, g.Contract); {
+	case absent != nil && (m.stops() || m.all), m.stops() && !d.HasGuest(g.Contract) && computeContract == "":
+		fmt.Fprintf(m.Err, "Warning: contract %s has no guest, so the change applies to its next guest\n", g.Contract)
 		return nil
 	case absent != nil:
 		return absent
-	case !d.HasGuest(contract.Name) && !m.stops():
-		err := c.AwaitGoal(ctx, d.Target, d.Meta.UID, client.Goal{Custom: func(now *client.Deployment) (bool, error) {
-			request = requestOf(now, contract.Name)
-			return request.ComputeContract != "" && !request.Superseded, provision.CheckStartable(now, contract.Name)
-		}})
-		if err != nil {
-			return fmt.Errorf("no guest was requested: see kubectl infra status %s (%w)", d.Arg(), err)
-		}
-	case request.ComputeContract == "":
+	case d.HasGuest(g.Contract) && computeContract == "":
 		return errors.New("this installation does not manage the guest, so it cannot wait for the result: use --wait=false")
 	}
-	return m.follow(ctx, c, d, request.ComputeContract, contract)
-}
-
-func requestOf(d *client.Deployment, contract string) v1alpha1.ContractRequest {
-	return find.First(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
-}
-
-// follow waits until a guest has the contract's power state, and until the services of a running project work.
-func (m *powerCommand) follow(ctx context.Context, c *client.Client, d *client.Deployment, computeContract string, contract *v1alpha1.Contract) (err error) {
 	if m.skipBackup {
 		err = provision.SkipStopBackup(ctx, c, computeContract)
 	}
 	if err == nil && m.wait {
-		warn := func(message string) { fmt.Fprintf(m.Err, "Warning: contract %s: %s\n", contract.Name, message) }
-		err = provision.AwaitPower(ctx, c, computeContract, contract.Power(), warn)
+		g.Deployment, err = provision.AwaitPower(ctx, c, g, func(message string) { fmt.Fprintf(m.Err, "Warning: contract %s: %s\n", g.Contract, message) })
 	}
 	if err != nil {
-		return fmt.Errorf("the guest was not %s: %w", m.done, cmp.Or(client.EndedError(d, contract.Name), err))
+		return fmt.Errorf("the guest was not %s: %w", m.done, cmp.Or(client.EndedError(g.Deployment, g.Contract), err))
 	}
 	if m.stops() || !d.IsProject() {
 		return nil
 	}
 	fmt.Fprintln(m.Err, "Waiting for the project's services")
-	return provision.AwaitServices(ctx, c, computeContract)
+	return provision.AwaitServices(ctx, c, g)
 }

@@ -15,6 +15,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/client/provision"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 )
 
 const (
@@ -103,7 +104,7 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	} else {
 		p.show(fmt.Sprintf("Requesting a guest as %s, which ends after %s at the latest", t.Arg(), duration.HumanDuration(o.ttl)))
 	}
-	_, err = c.API.EphemeralInfras().Create(ctx, infra, metav1.CreateOptions{FieldManager: "kubectl-infra"})
+	infra, err = c.API.EphemeralInfras().Create(ctx, infra, metav1.CreateOptions{FieldManager: "kubectl-infra"})
 	if apierrors.IsAlreadyExists(err) || apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 		return err
 	}
@@ -125,7 +126,7 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	if extends {
 		defer session.keepExtending(ctx)()
 	}
-	d, err := o.await(ctx, c, t, p)
+	d, err := o.await(ctx, c, client.DeclaredGuest{Deployment: view.AsDeployment(infra), Contract: client.GuestContract}, p)
 	if err != nil {
 		return err
 	}

@@ -137,7 +137,7 @@ func TestRun(t *testing.T) {
 	t.Run("create names a missing Secret", func(t *testing.T) {
 		r := p.do(t.Context(), "create", "web", "--secret", "absent")
 		require.Equal(t, 1, r.code)
-		require.Regexp(t, "error: contract guest gets its guest as soon as its Secret can be read: .*absent", r.err)
+		require.Regexp(t, "error: the guest starts as soon as its Secret can be read: .*absent", r.err)
 		p.run(t, "delete", "web")
 	})
 	t.Run("explains failures", func(t *testing.T) {
@@ -165,7 +165,7 @@ func TestRunReportsAHostThatCannotStartGuests(t *testing.T) {
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: agent})}
 	r := p.do(t.Context(), "run", "--timeout=2m", "--", "true")
 	require.Equal(t, 1, r.code, r.err)
-	require.Contains(t, r.err, "no guest was provided: ")
+	require.Contains(t, r.err, "error: no acceptable bid was received")
 	require.Contains(t, r.err, "SandboxUnavailable (the host cannot isolate guests")
 	public, offer, _ := strings.Cut(r.err, "computeoffer/local cannot start guests: ")
 	require.NotContains(t, public, "/host/path")

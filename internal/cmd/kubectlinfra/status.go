@@ -95,17 +95,22 @@ func (o *statusOptions) run(ctx context.Context, f *factory, names []string) ([]
 	if err != nil {
 		return nil, err
 	}
+	refs := make([]client.Reference, len(names))
+	for i, name := range names {
+		if refs[i], err = f.reference(name, problem.RentingKinds...); err != nil {
+			return nil, err
+		}
+	}
+	if err := diagnosis.ReadNamed(ctx, c, w, refs); err != nil {
+		return nil, err
+	}
 	// If the server is stopped or is the wrong one, the usual error has the better advice.
 	nothingRead := len(w.Unread) > len(problem.RentingKinds)+len(problem.HostingKinds)
 	if err := w.Unread[client.AtprotoRepos]; o.output == "" && (nothingRead || client.IsNotServed(err)) {
 		return nil, err
 	}
 	subjects := make([]problem.Subject, len(names))
-	for i, name := range names {
-		r, err := f.reference(name, problem.RentingKinds...)
-		if err != nil {
-			return nil, err
-		}
+	for i, r := range refs {
 		if subjects[i], err = diagnosis.FindSubject(w, r); err != nil {
 			return nil, err
 		}

@@ -41,7 +41,7 @@ func TestDeploymentShowsTheStateOfItsGuests(t *testing.T) {
 	t.Parallel()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true})}
 	p.create(t, "web", v1alpha1.Contract{Name: "front", State: v1alpha1.ContractRequested})
-	p.treeShows(t, "no requester has claimed it yet")
+	p.treeShows(t, "no requester has claimed the contract yet")
 	report := func(s v1alpha1.ComputeContractStatus) {
 		contracts := p.Client.SocialwebV1alpha1().ComputeContracts()
 		testwait.Until(t, "a status update", func() error {

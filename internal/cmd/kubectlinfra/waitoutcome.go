@@ -29,11 +29,8 @@ func (f *factory) waitForOutcome(ctx context.Context, s Streams, c *client.Clien
 	}
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var last string
-	final, err := c.AwaitOutcome(waiting, d, func(message string) {
-		last = message
-		fmt.Fprintf(s.Out, "Waiting for %s: %s\n", d.Arg(), message)
-	})
+	final, err := c.AwaitOutcome(waiting, d, func(message string) { fmt.Fprintf(s.Out, "Waiting for %s: %s\n", d.Arg(), message) })
+	late, timedOut := errors.AsType[*client.TimeoutError](err)
 	failure, failed := errors.AsType[*client.OutcomeError](err)
 	switch {
 	case failed:
@@ -41,8 +38,8 @@ func (f *factory) waitForOutcome(ctx context.Context, s Streams, c *client.Clien
 		return err
 	case err != nil && ctx.Err() != nil:
 		return &exit{code: 1} // interrupted by the user
-	case err != nil && waiting.Err() != nil:
-		return fmt.Errorf("timed out waiting for %s: %s", d.Arg(), last)
+	case timedOut:
+		return fmt.Errorf("timed out waiting for %s: %s", d.Arg(), late.Last)
 	case err != nil:
 		return err
 	}

@@ -87,6 +87,11 @@ func Reason(c *v1alpha1.ComputeContract, kind string) string {
 	return ""
 }
 
+// Message returns the message of a condition, or "" if the condition is absent.
+func Message(c *v1alpha1.ComputeContract, kind string) string {
+	return ptr.Deref(meta.FindStatusCondition(c.Status.Conditions, kind), metav1.Condition{}).Message
+}
+
 // Notice returns the condition in which the host announces the end of the guest, or nil.
 func Notice(c *v1alpha1.ComputeContract) *metav1.Condition {
 	return Condition(c, v1alpha1.ConditionEnding, metav1.ConditionTrue)

@@ -1,12 +1,15 @@
 package compute
 
 import (
+	"cmp"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/model/fault"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -75,4 +78,18 @@ func NobodyCanBid(c *v1alpha1.ComputeContract) bool {
 		return len(c.Spec.BidderDIDs) == 1 && c.Status.Attempt != nil && c.Status.Attempt.NoOffering
 	}
 	return false
+}
+
+// DataProblem returns the condition that reports a problem with a guest's data, or nil if there is none.
+func DataProblem(c *v1alpha1.ComputeContract) *metav1.Condition {
+	return cmp.Or(DataFailure(c.Status.Conditions, v1alpha1.ConditionBackedUp), DataFailure(c.Status.Conditions, v1alpha1.ConditionRestored))
+}
+
+// RestoreGap says what a new guest, which may be nil, lacks although its restore has succeeded. It returns "" if nothing is known.
+func RestoreGap(c *v1alpha1.ComputeContract) string {
+	gaps := []string{v1alpha1.ReasonPathNotDeclared, v1alpha1.ReasonPredecessorLost, fault.ReasonBackupUnreadable}
+	if restored := Condition(c, v1alpha1.ConditionRestored, metav1.ConditionTrue); restored != nil && slices.Contains(gaps, restored.Reason) {
+		return printable.Line(restored.Message)
+	}
+	return ""
 }

@@ -1,6 +1,8 @@
 package compute
 
 import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -13,4 +15,12 @@ func RequiredPower(c *v1alpha1.ComputeContract) v1alpha1.AwardPower {
 		power.OnPowerOff = ""
 	}
 	return power
+}
+
+// PowerRemark returns what the host has said about a power request that it has applied, or "". The contract may be nil.
+func PowerRemark(c *v1alpha1.ComputeContract) string {
+	if applied := Condition(c, v1alpha1.ConditionPowerApplied, metav1.ConditionTrue); applied != nil {
+		return applied.Message
+	}
+	return ""
 }

@@ -1,5 +1,6 @@
 // Package fault judges a guest by the conditions of its ComputeContract. The table [Rules] decides what each
-// condition means for Ready, Reconciling and Stalled, for the guest's state, and for the list of problems.
+// condition means for Ready, Reconciling and Stalled, for the guest's state, and for the list of problems. The table
+// [Causes] does the same for the causes in status.states.
 package fault
 
 import (
@@ -78,16 +79,12 @@ type Rule struct {
 	// Owner is the controller that writes the condition.
 	Owner string
 
-	// Unready makes the deployment's Ready False, and completes the sentence "These guests …". It does the same
-	// for the ComputeContract, unless DeploymentOnly is true.
-	Unready        string
-	DeploymentOnly bool
+	// Unready makes the deployment's Ready False. It does the same for the ComputeContract, unless DeploymentOnly is true.
+	Unready, DeploymentOnly bool
 	// Health is model.ConditionReconciling or model.ConditionStalled. If Final is true, only a new guest ends
 	// the fault, so it decides the health regardless of its priority.
 	Health string
 	Final  bool
-	// Prefix introduces the condition's message in the health.
-	Prefix string
 	// State is the state of the guest.
 	State v1alpha1.GuestState
 	// Down is true if the fault concerns the whole guest. It then hides the progress of a move.
@@ -107,8 +104,6 @@ type Rule struct {
 type Finding struct {
 	*Rule
 	Found *metav1.Condition
-	// Priority is the index of the rule.
-	Priority int
 }
 
 // KnownReason returns the reason for the deployment's conditions.
@@ -121,7 +116,7 @@ func (f *Finding) KnownReason() string {
 
 // Verdict returns the health that the finding causes.
 func (f *Finding) Verdict() model.Health {
-	return model.Health{Type: f.Health, Reason: f.KnownReason(), Message: f.Prefix + f.Found.Message}
+	return model.Health{Type: f.Health, Reason: f.KnownReason(), Message: Explain(f.KnownReason(), f.Found.Message)}
 }
 
 // Verdict has the finding that decides each aspect of a guest. A field is nil if nothing is wrong in that aspect.
@@ -135,7 +130,7 @@ func Judge(conditions []metav1.Condition, stopRequested bool) (v Verdict) {
 		if found == nil {
 			continue
 		}
-		f := &Finding{r, found, i}
+		f := &Finding{r, found}
 		if r.State != "" {
 			v.State = cmp.Or(v.State, f)
 		}
@@ -145,10 +140,10 @@ func Judge(conditions []metav1.Condition, stopRequested bool) (v Verdict) {
 		if r.Health != "" && (v.Health == nil || r.Final) {
 			v.Health = f
 		}
-		if r.Unready != "" {
+		if r.Unready {
 			v.DeploymentReady = cmp.Or(v.DeploymentReady, f)
 		}
-		if r.Unready != "" && !r.DeploymentOnly {
+		if r.Unready && !r.DeploymentOnly {
 			v.ContractReady = cmp.Or(v.ContractReady, f)
 		}
 	}
@@ -160,8 +155,8 @@ func CanBeProblem(c metav1.Condition) bool {
 	return slices.ContainsFunc(Rules, func(r Rule) bool { return r.Group != "" && r.Find([]metav1.Condition{c}) != nil })
 }
 
-// CauseOf returns the condition and the status that cause a state, or nil.
-func CauseOf(state v1alpha1.GuestState) *When {
+// ConditionOf returns the condition and the status that cause a state, or nil.
+func ConditionOf(state v1alpha1.GuestState) *When {
 	for i := range Rules {
 		if state != "" && Rules[i].State == state {
 			return &Rules[i].When

@@ -45,8 +45,6 @@ const (
 
 	requester, backup, check, delivery = "requester", "backup", "check", "delivery"
 
-	wrongPower   = "are not in the requested power state"
-	unmetChecks  = "do not pass their checks"
 	createSecret = "Create the Secret, and allow the controller to read it"
 	noResize     = "A resize would discard this guest's files, because it has no data paths. Log in, and make it use less"
 	allowReads   = "Make the storage return the file, for example by moving it out of an archive storage class. Then take a backup, which checks again"
@@ -58,6 +56,9 @@ var PowerReasons = []string{
 	v1alpha1.ReasonPowerPending, v1alpha1.ReasonPowerUnsupported, v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonBackingUp,
 	v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended,
 }
+
+// RecordReasons are the reasons of RecordsWritable=False.
+var RecordReasons = []string{v1alpha1.ReasonRepoUnavailable, v1alpha1.ReasonRepoRateLimited, v1alpha1.ReasonRepoNotWritable, v1alpha1.ReasonServerBusy}
 
 // harmlessDataReasons includes FinalBackupFailed, because status.losses covers it.
 var harmlessDataReasons = []string{
@@ -72,8 +73,11 @@ var Rules = slices.Concat(hostRules, serviceRules,
 
 // A power request comes before a stop, because it may be the remedy for that stop.
 var hostRules = []Rule{{
-	When: When{Condition: v1alpha1.ConditionRecordsWritable, Status: isFalse}, Owner: requester,
-	Copied: []string{v1alpha1.ReasonRepoUnavailable, v1alpha1.ReasonRepoRateLimited, v1alpha1.ReasonRepoNotWritable},
+	When: When{Condition: v1alpha1.ConditionRecordsWritable, Status: isFalse, Reason: v1alpha1.ReasonServerBusy}, Owner: requester,
+	Group: Contract, Problem: Problem{After: Patience, Severity: Warning, Remedy: "Wait until the API server has written its other records"},
+}, {
+	When: When{Condition: v1alpha1.ConditionRecordsWritable, Status: isFalse, Except: []string{v1alpha1.ReasonServerBusy}}, Owner: requester,
+	Copied: RecordReasons,
 	Group:  Contract, Problem: Problem{Severity: Warning, Names: "RateLimited, RepoNotWritable, RepoUnavailable", Remedy: "Check the account's login, PDS and rate limit"},
 }, {
 	When: When{Condition: v1alpha1.ConditionHostReachable, Reason: v1alpha1.ReasonDirectoryUnavailable}, Owner: requester,
@@ -89,28 +93,28 @@ var hostRules = []Rule{{
 	Group: Outage, Problem: Problem{After: time.Minute, Severity: Warning, Remedy: "Ask the host to check its PDS and its DID document. If the guest runs, back it up"},
 }, {
 	When: When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Reason: v1alpha1.ReasonPowerUnsupported}, Owner: requester,
-	Unready: wrongPower, DeploymentOnly: true, Health: stalled,
+	Unready: true, DeploymentOnly: true, Health: stalled,
 	Group: Contract, Problem: Problem{Severity: Warning, Remedy: "Ask the host to upgrade"},
 }, {
 	When: When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Reason: v1alpha1.ReasonSuspended}, Owner: requester,
-	Unready: wrongPower, DeploymentOnly: true, Health: stalled,
+	Unready: true, DeploymentOnly: true, Health: stalled,
 }, {
 	When: When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse}, Owner: requester,
-	Unready: wrongPower, DeploymentOnly: true, Health: reconciling, Reasons: PowerReasons,
+	Unready: true, DeploymentOnly: true, Health: reconciling, Reasons: PowerReasons,
 }, {
 	When:  When{Condition: v1alpha1.ConditionPowerApplied, Status: isFalse, Except: []string{v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonSuspended, v1alpha1.ReasonBackingUp}},
 	Owner: requester, Group: Contract, Problem: Problem{After: Patience, Severity: Critical, Names: "PowerPending", Remedy: "Ask the host why the guest does not start or stop"},
 }, {
 	When: When{Condition: v1alpha1.ConditionGuestStopped, Status: isTrue, Reason: v1alpha1.ReasonSuspended}, Owner: requester,
-	Unready: wrongPower, Health: stalled, State: v1alpha1.GuestSuspended, Down: true,
+	Unready: true, Health: stalled, State: v1alpha1.GuestSuspended, Down: true,
 	Group: Offline, Problem: Problem{Severity: Critical, Remedy: "Ask the host to resume the guest"},
 }, {
 	When: When{Condition: v1alpha1.ConditionGuestStopped, Status: isTrue, Reason: v1alpha1.ReasonStopped}, Owner: requester,
 	Copied:  []string{v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended},
-	Unready: wrongPower, Health: reconciling, State: v1alpha1.GuestStopped, Down: true,
+	Unready: true, Health: reconciling, State: v1alpha1.GuestStopped, Down: true,
 }, {
 	When: When{Condition: v1alpha1.ConditionGuestStopped, Status: isTrue, Except: []string{v1alpha1.ReasonStopped}}, Owner: requester,
-	Unready: wrongPower, Health: stalled, State: v1alpha1.GuestStopped, Down: true, Reasons: []string{v1alpha1.ReasonPoweredOff},
+	Unready: true, Health: stalled, State: v1alpha1.GuestStopped, Down: true, Reasons: []string{v1alpha1.ReasonPoweredOff},
 	Group: Offline, Problem: Problem{Severity: Critical, Names: "PoweredOff", Remedy: "Start the guest", Command: "start NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionReceiptCurrent, Reason: model.ReasonAddressChanged}, Owner: requester,
@@ -121,22 +125,22 @@ var hostRules = []Rule{{
 }, {
 	When: When{Condition: v1alpha1.ConditionGuestReachable, Status: isFalse}, Owner: requester,
 	Copied:  []string{v1alpha1.ReasonGuestUnreachable},
-	Unready: "do not answer SSH", Health: reconciling, State: v1alpha1.GuestUnreachable, Down: true, Reasons: []string{v1alpha1.ReasonGuestUnreachable},
+	Unready: true, Health: reconciling, State: v1alpha1.GuestUnreachable, Down: true, Reasons: []string{v1alpha1.ReasonGuestUnreachable},
 	Group: Offline, Problem: Problem{Severity: Critical, Names: "GuestUnreachable", Remedy: "Ask the host whether its machine is online. If it is, restart the guest", Command: "restart NAME"},
 }}
 
 var serviceRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionGuestBooted, Status: isFalse}, Owner: requester,
 	Copied:  []string{v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode},
-	Unready: "have not finished booting", Health: stalled, State: v1alpha1.GuestBootFailed, Down: true, Reasons: []string{v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode},
+	Unready: true, Health: stalled, State: v1alpha1.GuestBootFailed, Down: true, Reasons: []string{v1alpha1.ReasonEmergencyMode, v1alpha1.ReasonRescueMode},
 	Group: Service, Problem: Problem{Severity: Critical, Names: "EmergencyMode, RescueMode", Remedy: "Log in and repair the guest", Command: "ssh NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionConfigured, Status: isFalse, Reason: v1alpha1.ReasonSecretMissing}, Owner: requester,
 	Group: Service, Problem: Problem{Severity: Critical, Remedy: createSecret},
 }, {
 	When: When{Condition: v1alpha1.ConditionConfigured, Status: isFalse}, Owner: requester,
-	Unready: "have failed to apply their user data", DeploymentOnly: true,
-	Health: stalled, Final: true, Prefix: "the user data was not applied: ", State: v1alpha1.GuestUserDataFailed, Reasons: []string{v1alpha1.ReasonUserDataFailed},
+	Unready: true, DeploymentOnly: true,
+	Health: stalled, Final: true, State: v1alpha1.GuestUserDataFailed, Reasons: []string{v1alpha1.ReasonUserDataFailed},
 	Group: Service, Problem: Problem{Names: "UserDataFailed", Severity: Critical, Remedy: "Read the log, and correct userData with `kubectl edit`", Command: "logs NAME", Replaces: true},
 }, {
 	When: When{Condition: v1alpha1.ConditionConfigured, Status: isUnknown, Except: []string{v1alpha1.ReasonUserDataRuns}}, Owner: requester,
@@ -145,11 +149,11 @@ var serviceRules = []Rule{{
 
 var checkRules = []Rule{{
 	When: When{Condition: v1alpha1.ConditionHealthy, Status: isFalse}, Owner: check,
-	Unready: unmetChecks, Health: reconciling, State: v1alpha1.GuestUnhealthy,
+	Unready: true, Health: reconciling, State: v1alpha1.GuestUnhealthy,
 	Group: Service, Problem: Problem{Severity: Critical, Names: "CheckFailed", Remedy: "Log in and repair the service", Command: "ssh NAME"},
 }, {
 	When: When{Condition: v1alpha1.ConditionHealthy, Status: isUnknown}, Owner: check,
-	Unready: unmetChecks, Health: reconciling, State: v1alpha1.GuestStarting,
+	Unready: true, Health: reconciling, State: v1alpha1.GuestStarting,
 }, {
 	When: When{Condition: v1alpha1.ConditionRoutesOpen, Status: isFalse, Reason: ReasonPortSpeaksTLS}, Owner: check,
 	Group: Service, Problem: Problem{Severity: Critical, Remedy: "Expose the service's HTTP port, or turn off TLS in the service. List the routes", Command: "expose NAME"},
@@ -255,7 +259,7 @@ func deliveryRules(condition string) []Rule {
 	switch condition {
 	case v1alpha1.ConditionConnectionsCurrent:
 		failed := with(v1alpha1.ReasonConnectionFailed, Problem{Severity: Critical, Remedy: "Remove the cause, and the guest tries again"})
-		failed.Unready, failed.DeploymentOnly, failed.Health = "cannot use their connections", true, reconciling
+		failed.Unready, failed.DeploymentOnly, failed.Health = true, true, reconciling
 		rules = append(rules, failed, undelivered)
 	case v1alpha1.ConditionKeysCurrent:
 		rules[0].Health, rules[1].Health = stalled, stalled // The guest keeps other keys than the spec lists.

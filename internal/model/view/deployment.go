@@ -158,12 +158,3 @@ func (d *Deployment) ConditionMessage(kind string) string {
 	}
 	return ""
 }
-
-// MoveProblem returns the reason why the contract's move requires the user's attention, or an empty
-// string if the deployment reports none.
-func (d *Deployment) MoveProblem(contract string) string {
-	if status := d.Status.StateOf(contract); status != nil && status.Move != nil && status.Move.Blocked {
-		return status.Move.Message
-	}
-	return ""
-}

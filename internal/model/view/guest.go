@@ -2,10 +2,12 @@ package view
 
 import (
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/model"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -56,41 +58,71 @@ func (d *Deployment) Guests(contracts map[string]*v1alpha1.ComputeContract) []Gu
 	return guests
 }
 
-// Status returns the contract's entry in status.states. It anticipates a deletion, a hold or a
-// request that the controller has not seen yet.
-func (v *Guest) Status() v1alpha1.GuestStatus {
-	status := ptr.Deref(v.Deployment.Status.StateOf(v.Contract), v.statusOfPhase())
-	switch deleted := v.Deployment.Meta.DeletionTimestamp; {
-	case deleted != nil && status.State != v1alpha1.GuestEnding:
-		status.State, status.Reason, status.Message, status.Since = v1alpha1.GuestEnding, v1alpha1.ReasonDeleting, "the deployment is being deleted", *deleted
-	case deleted == nil && meta.IsStatusConditionTrue(v.Deployment.Status.Conditions, v1alpha1.ConditionOnHold):
-		status.State, status.Message = v1alpha1.GuestOnHold, v.Deployment.ConditionMessage(v1alpha1.ConditionOnHold)
-	case status.State == v1alpha1.GuestStaged && v.Spec.State == v1alpha1.ContractRequested:
+// Status returns the result of EntryOf.
+func (v *Guest) Status() v1alpha1.GuestStatus { return v.Deployment.EntryOf(v.Contract) }
+
+// MessageUnobserved describes a contract whose spec the controller has not seen yet.
+const MessageUnobserved = "waiting for the controller"
+
+// Observed reports whether a contract's entry of status.states, or its absence, answers the present spec.
+func (d *Deployment) Observed(contract string) bool {
+	entry := d.Status.StateOf(contract)
+	answered := entry != nil && entry.Verdict != "" || entry == nil && d.Declared(contract) == nil
+	return answered && d.Status.ObservedGeneration >= d.Meta.Generation
+}
+
+// EntryOf returns a contract's entry of status.states. It anticipates a deletion, a hold or a request that the controller
+// has not seen yet, and never returns the verdict on an earlier spec.
+func (d *Deployment) EntryOf(contract string) v1alpha1.GuestStatus {
+	status := d.storedEntry(contract)
+	with := func(v model.Health) {
+		status.Verdict, status.Cause, status.Step, status.Message = model.VerdictOf(v), v.Reason, "", v.Message
+	}
+	switch whole, deleted := model.HealthOf(d.Meta, d.Status), d.Meta.DeletionTimestamp; {
+	case status.Verdict != "" && model.Outcome(d.Status.Conditions) != nil: // The result of a job is final.
+	case deleted != nil && status.Cause != v1alpha1.ReasonDeleting && status.State != v1alpha1.GuestEnding:
+		status.State, status.Reason, status.Since = v1alpha1.GuestEnding, v1alpha1.ReasonDeleting, *deleted
+		with(model.Reconciling(v1alpha1.ReasonDeleting, "the deployment is being deleted"))
+	case deleted != nil:
+	case meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold):
+		status.State = v1alpha1.GuestOnHold
+		with(model.Stalled(v1alpha1.ConditionOnHold, d.ConditionMessage(v1alpha1.ConditionOnHold)))
+	case d.Observed(contract):
+	case status.Verdict == "" && whole.Type == model.ConditionStalled: // The server has refused the controller's first write.
+		with(whole)
+	case status.State == v1alpha1.GuestStaged && d.AwaitsGuest(contract):
 		status.State = v1alpha1.GuestRequesting
+		fallthrough
+	default:
+		with(model.Reconciling(model.ReasonNotObserved, strings.TrimSuffix(MessageUnobserved+"; "+status.Message, "; ")))
 	}
 	return status
 }
 
-// statusOfPhase stands in for the entry of a contract that no controller of this installation has seen.
-func (v *Guest) statusOfPhase() v1alpha1.GuestStatus {
-	status := v1alpha1.GuestStatus{Contract: v.Contract, Message: v.Progress.Message}
-	phase, wanted := v.Progress.Phase, v.Spec.State == v1alpha1.ContractRequested
-	switch elsewhere := v.Deployment.ManagedElsewhere(); {
+// storedEntry derives an entry from the phase if no controller of this installation has seen the contract.
+func (d *Deployment) storedEntry(contract string) v1alpha1.GuestStatus {
+	if stored := d.Status.StateOf(contract); stored != nil {
+		return *stored
+	}
+	progress := find.First(d.Status.Contracts, func(c v1alpha1.ContractStatus) bool { return c.Name == contract })
+	status := v1alpha1.GuestStatus{Contract: contract, Message: progress.Message}
+	phase, wanted := progress.Phase, ptr.Deref(d.Declared(contract), v1alpha1.Contract{}).State == v1alpha1.ContractRequested
+	switch elsewhere := d.ManagedElsewhere(); {
 	case phase == v1alpha1.ContractPhaseFailed:
 		status.State = v1alpha1.GuestFailed
 	case phase == v1alpha1.ContractPhaseReleased:
 		status.State = v1alpha1.GuestEnded
 	case phase == v1alpha1.ContractPhaseReleasing:
 		status.State = v1alpha1.GuestEnding
-	case wanted && elsewhere != nil && v.Current == nil:
+	case wanted && elsewhere != nil:
 		status.State, status.Message = v1alpha1.GuestManagedElsewhere, elsewhere.Error()
 	case phase == v1alpha1.ContractPhaseDeployed:
 		status.State = v1alpha1.GuestRunning
-	case HasEnded(v.Deployment):
+	case HasEnded(d):
 		status.State = v1alpha1.GuestEnded
 	case !wanted:
 		status.State = v1alpha1.GuestStaged
-	case v.Progress.Winner != "":
+	case progress.Winner != "":
 		status.State = v1alpha1.GuestStarting
 	default:
 		status.State = v1alpha1.GuestRequesting

@@ -30,11 +30,14 @@ type Health struct {
 	Reason, Message string
 }
 
+// ReasonNotObserved is the reason of Unobserved.
+const ReasonNotObserved = "NotObserved"
+
 // Unobserved returns the verdict for a spec that no controller has seen yet. A new object needs
 // this verdict, because kstatus treats an object as healthy if it has neither conditions nor an
 // observedGeneration.
 func Unobserved() Health {
-	return Health{Type: ConditionReconciling, Reason: "NotObserved", Message: "no controller has processed this spec yet; if this persists, check that the controllers are running"}
+	return Health{Type: ConditionReconciling, Reason: ReasonNotObserved, Message: "no controller has processed this spec yet; if this persists, check that the controllers are running"}
 }
 
 // SetHealth updates the conditions to reflect a verdict. It modifies the slice's elements in place.

@@ -32,6 +32,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.BackupApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("BackupLocation"):
 		return &socialwebv1alpha1.BackupLocationApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("BackupProblem"):
+		return &socialwebv1alpha1.BackupProblemApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("BackupRequestResult"):
 		return &socialwebv1alpha1.BackupRequestResultApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("BackupStart"):

@@ -118,6 +118,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.AwardSubject{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_AwardSubject(ref),
 		socialwebv1alpha1.Backup{}.OpenAPIModelName():                       schema_pkg_apis_socialweb_v1alpha1_Backup(ref),
 		socialwebv1alpha1.BackupLocation{}.OpenAPIModelName():               schema_pkg_apis_socialweb_v1alpha1_BackupLocation(ref),
+		socialwebv1alpha1.BackupProblem{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_BackupProblem(ref),
 		socialwebv1alpha1.BackupRequestResult{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref),
 		socialwebv1alpha1.BackupStart{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_BackupStart(ref),
 		socialwebv1alpha1.CertificateFailure{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_CertificateFailure(ref),
@@ -5373,6 +5374,35 @@ func schema_pkg_apis_socialweb_v1alpha1_BackupLocation(ref common.ReferenceCallb
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_BackupProblem(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "BackupProblem describes why a guest is not backed up.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"reason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reason is a reason of the condition BackedUp.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"message": {
+						SchemaProps: spec.SchemaProps{
+							Description: "message describes the problem, in at most 1024 bytes.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"reason"},
+			},
+		},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_BackupRequestResult(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -8710,7 +8740,7 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestStatus(ref common.ReferenceCallback
 					},
 					"state": {
 						SchemaProps: spec.SchemaProps{
-							Description: "state is Staged, Requesting, Starting, Running, Unhealthy, Changed, Restoring, RestoreFailed, Moving, MoveBlocked, Stopping, Stopped, Suspended, Unreachable, BootFailed, UserDataFailed, Ending, Ended, Failed, OnHold or ManagedElsewhere.",
+							Description: "state is Staged, Requesting, Starting, Running, Unhealthy, Changed, Restoring, RestoreFailed, Moving, MoveBlocked, Stopping, Stopped, Suspended, Unreachable, BootFailed, UserDataFailed, Ending, Ended, Failed, Denied, OnHold or ManagedElsewhere. The guest of a job can also be Complete or DeadlineExceeded.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -8723,9 +8753,37 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestStatus(ref common.ReferenceCallback
 							Format:      "",
 						},
 					},
+					"verdict": {
+						SchemaProps: spec.SchemaProps{
+							Description: "verdict is Reached if the contract has reached its spec, Waiting if it can still do so by itself, and Failed if you must act. It applies to the generation in status.observedGeneration.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"cause": {
+						SchemaProps: spec.SchemaProps{
+							Description: "cause tells programs why the verdict is not Reached. It is a reason of Reconciling or Stalled.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"step": {
+						SchemaProps: spec.SchemaProps{
+							Description: "step is what the controllers are doing for the contract, such as Bidding or Configuring. It can be set although the verdict is Reached, for example while user data runs as a service.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"ready": {
+						SchemaProps: spec.SchemaProps{
+							Description: "ready is true if the contract does not keep the condition Ready from being True.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
 					"message": {
 						SchemaProps: spec.SchemaProps{
-							Description: "message explains the state to people, in at most 1024 bytes. It can quote the host or the guest.",
+							Description: "message explains the cause and the state to people, in at most 1024 bytes. It can quote the host or the guest.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -8745,7 +8803,7 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestStatus(ref common.ReferenceCallback
 					},
 					"obstacle": {
 						SchemaProps: spec.SchemaProps{
-							Description: "obstacle is what keeps the contract's newest guest from becoming ready, if it may not pass by itself: CheckFailed, ConnectionFailed, GuestUnreachable, NoHost, NotDelivered or SecretMissing.",
+							Description: "obstacle is what keeps the step from finishing, if it may not pass by itself, such as CheckFailed, ConnectionFailed, GuestUnreachable, NoHost, NotDelivered or SecretMissing.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -8775,6 +8833,12 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestStatus(ref common.ReferenceCallback
 							Ref:         ref(socialwebv1alpha1.MoveStatus{}.OpenAPIModelName()),
 						},
 					},
+					"backupProblem": {
+						SchemaProps: spec.SchemaProps{
+							Description: "backupProblem is set while the guest's backups fail or are overdue.",
+							Ref:         ref(socialwebv1alpha1.BackupProblem{}.OpenAPIModelName()),
+						},
+					},
 					"doubt": {
 						SchemaProps: spec.SchemaProps{
 							Description: "doubt is set if the contract may have a guest that this installation does not manage. It is Vanished or RecordHidden. Such a contract gets no new guest automatically.",
@@ -8787,7 +8851,7 @@ func schema_pkg_apis_socialweb_v1alpha1_GuestStatus(ref common.ReferenceCallback
 			},
 		},
 		Dependencies: []string{
-			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.MoveStatus{}.OpenAPIModelName()},
+			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.BackupProblem{}.OpenAPIModelName(), socialwebv1alpha1.MoveStatus{}.OpenAPIModelName()},
 	}
 }
 

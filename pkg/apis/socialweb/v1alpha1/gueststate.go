@@ -21,8 +21,38 @@ const (
 	GuestEnding           GuestState = "Ending"
 	GuestEnded            GuestState = "Ended"
 	GuestFailed           GuestState = "Failed"
+	GuestDenied           GuestState = "Denied"
+	GuestComplete         GuestState = "Complete"
+	GuestDeadlineExceeded GuestState = "DeadlineExceeded"
 	GuestOnHold           GuestState = "OnHold"
 	GuestManagedElsewhere GuestState = "ManagedElsewhere"
+)
+
+// These are the verdicts.
+const (
+	VerdictReached Verdict = "Reached"
+	VerdictWaiting Verdict = "Waiting"
+	VerdictFailed  Verdict = "Failed"
+)
+
+// These are the steps. A new guest passes the first six in order, and skips those that it does not need.
+const (
+	StepBidding     GuestStep = "Bidding"
+	StepStarting    GuestStep = "Starting"
+	StepPreparing   GuestStep = "Preparing"
+	StepRestoring   GuestStep = "Restoring"
+	StepConfiguring GuestStep = "Configuring"
+	StepChecking    GuestStep = "Checking"
+
+	StepFindingBackup     GuestStep = "FindingBackup"
+	StepStartingForBackup GuestStep = "StartingForBackup"
+	StepBackingUp         GuestStep = "BackingUp"
+	StepSwitching         GuestStep = "Switching"
+	StepAborting          GuestStep = "Aborting"
+	StepResuming          GuestStep = "Resuming"
+	StepComparingPorts    GuestStep = "ComparingPorts"
+	StepChangingPower     GuestStep = "ChangingPower"
+	StepReleasing         GuestStep = "Releasing"
 )
 
 // Reasons in a GuestStatus, a GuestLoss or a closed attempt, in addition to those of conditions.

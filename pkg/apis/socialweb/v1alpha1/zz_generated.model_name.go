@@ -56,6 +56,11 @@ func (in BackupLocation) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in BackupProblem) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupProblem"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in BackupRequestResult) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupRequestResult"
 }

@@ -223,6 +223,16 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: verify
       type:
         scalar: boolean
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupProblem
+  map:
+    fields:
+    - name: message
+      type:
+        scalar: string
+    - name: reason
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupRequestResult
   map:
     fields:
@@ -1411,6 +1421,12 @@ var schemaYAML = typed.YAMLObject(`types:
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.GuestStatus
   map:
     fields:
+    - name: backupProblem
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.BackupProblem
+    - name: cause
+      type:
+        scalar: string
     - name: contract
       type:
         scalar: string
@@ -1436,6 +1452,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: price
       type:
         scalar: string
+    - name: ready
+      type:
+        scalar: boolean
     - name: reason
       type:
         scalar: string
@@ -1446,6 +1465,12 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+    - name: step
+      type:
+        scalar: string
+    - name: verdict
+      type:
+        scalar: string
     - name: waitingSince
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time

@@ -7,10 +7,9 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"socialweb.computer/infra-apiserver/internal/model"
+	"socialweb.computer/infra-apiserver/internal/model/view"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
@@ -31,18 +30,8 @@ func columns(p parts) registry.Columns {
 	}
 	return registry.Columns{
 		Narrow: []registry.Column{
-			{Name: "Phase", Description: "Summary of the contracts' phases, followed by OnHold, GuestStopped, Suspended, GuestUnreachable, Unhealthy, ChecksPending, GuestEnding and NotBackedUp if they apply, and by any other problem that the phase Deployed would hide. A job that has ended shows Complete, Failed or DeadlineExceeded.", Cell: func(o runtime.Object) string {
-				_, status := p(o)
-				phase := []string{registry.OrNone(string(status.Phase))}
-				for _, kind := range []string{v1alpha1.ConditionOnHold, v1alpha1.ConditionGuestStopped} {
-					if meta.IsStatusConditionTrue(status.Conditions, kind) {
-						phase = append(phase, kind)
-					}
-				}
-				if result := hiddenResult(status); result != "" && len(phase) == 1 {
-					phase = append(phase, result)
-				}
-				return strings.Join(append(phase, guestProblems(status)...), ",")
+			{Name: "Phase", Description: "Summary of the contracts' phases. It is followed by each state or failure of a guest that the phase does not imply, such as Stopped, Unhealthy or Complete, and by NotBackedUp if backups fail.", Cell: func(o runtime.Object) string {
+				return phase(view.AsDeployment(o))
 			}},
 			{Name: "Contracts", Description: "Deployed contracts out of declared contracts.", Cell: func(o runtime.Object) string {
 				return contracts(p(o))
@@ -66,55 +55,43 @@ func columns(p parts) registry.Columns {
 	}
 }
 
-// guestProblems returns a word for each problem that affects a guest without changing the phase.
-func guestProblems(status *v1alpha1.InfraStatus) []string {
-	var words []string
-	if slices.ContainsFunc(status.Guests, func(g v1alpha1.ContractGuest) bool { return g.StopReason == v1alpha1.ReasonSuspended }) {
-		words = append(words, v1alpha1.ReasonSuspended)
-	}
-	if meta.IsStatusConditionFalse(status.Conditions, v1alpha1.ConditionGuestReachable) {
-		words = append(words, v1alpha1.ReasonGuestUnreachable)
-	}
-	if hasReason(status, v1alpha1.ReasonCheckFailed) {
-		words = append(words, string(v1alpha1.GuestUnhealthy))
-	} else if hasReason(status, v1alpha1.ReasonChecksPending) {
-		words = append(words, v1alpha1.ReasonChecksPending)
-	}
-	if meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionEnding) {
-		words = append(words, "GuestEnding") // Ending is also the name of a phase.
-	}
-	expected := []string{v1alpha1.ReasonNoBackupYet, v1alpha1.ReasonStandby, v1alpha1.ReasonFenced}
-	if c := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionBackedUp); c != nil && c.Status == metav1.ConditionFalse && !slices.Contains(expected, c.Reason) {
-		words = append(words, "NotBackedUp")
-	}
-	return words
+// impliedStates lists the states of guests that add nothing to a phase.
+var impliedStates = map[v1alpha1.DeploymentPhase][]v1alpha1.GuestState{
+	v1alpha1.PhaseDeploying: {v1alpha1.GuestStarting},
+	v1alpha1.PhaseDegraded:  {v1alpha1.GuestFailed},
+	v1alpha1.PhaseReleasing: {v1alpha1.GuestEnding},
+	v1alpha1.PhaseEnding:    {v1alpha1.GuestEnding},
+	v1alpha1.PhaseDeleting:  {v1alpha1.GuestEnding},
 }
 
-// hasReason reports whether Ready or the state of a guest has the reason. Each shows only its first cause.
-func hasReason(status *v1alpha1.InfraStatus, reason string) bool {
-	if ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady); ready != nil && ready.Reason == reason {
-		return true
-	}
-	return slices.ContainsFunc(status.States, func(g v1alpha1.GuestStatus) bool { return g.Reason == reason })
-}
+// ordinaryStates never appear beside a phase, because the column CONTRACTS counts the guests.
+var ordinaryStates = []v1alpha1.GuestState{v1alpha1.GuestStaged, v1alpha1.GuestRequesting, v1alpha1.GuestRunning, v1alpha1.GuestEnded}
 
-// hiddenResult returns the outcome of a job, or a problem that the phase Deployed does not reveal, or "".
-func hiddenResult(status *v1alpha1.InfraStatus) string {
-	switch outcome := model.Outcome(status.Conditions); {
-	case outcome != nil && outcome.Reason == v1alpha1.ReasonDeadlineExceeded:
-		return outcome.Reason
-	case outcome != nil:
-		return outcome.Type
-	case status.Phase != v1alpha1.PhaseDeployed:
-		return ""
-	case hasReason(status, v1alpha1.ReasonReplacementFailed):
-		return v1alpha1.ReasonReplacementFailed
-	case meta.IsStatusConditionFalse(status.Conditions, v1alpha1.ConditionContractsConfigured):
-		return v1alpha1.ReasonUserDataFailed
-	case meta.IsStatusConditionTrue(status.Conditions, model.ConditionStalled):
-		return meta.FindStatusCondition(status.Conditions, model.ConditionStalled).Reason
+// phase returns the phase, followed by the words of status.states that it would hide.
+func phase(d *view.Deployment) string {
+	words := []string{registry.OrNone(string(d.Status.Phase))}
+	add := func(word string) {
+		if !slices.Contains(words, word) {
+			words = append(words, word)
+		}
 	}
-	return ""
+	if meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold) { // The storage sets it without the controller.
+		add(string(v1alpha1.GuestOnHold))
+	}
+	for i := range d.Status.States {
+		g := &d.Status.States[i]
+		implied := slices.Contains(ordinaryStates, g.State) || slices.Contains(impliedStates[d.Status.Phase], g.State)
+		switch {
+		case g.Verdict == v1alpha1.VerdictFailed && g.State != v1alpha1.GuestFailed && (implied || g.State == v1alpha1.GuestChanged):
+			add(g.Cause)
+		case !implied:
+			add(string(g.State))
+		}
+		if g.BackupProblem != nil {
+			add("NotBackedUp")
+		}
+	}
+	return strings.Join(words, ",")
 }
 
 // contracts returns the numbers of deployed and declared contracts, such as "1/2".

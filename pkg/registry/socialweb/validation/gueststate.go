@@ -21,6 +21,13 @@ func validateStates(states []v1alpha1.GuestStatus, path *field.Path) field.Error
 		errs = append(errs, validateLength(s.Price, MaxMessage, at.Child("price"))...)
 		errs = append(errs, validateLength(s.Doubt, MaxMessage, at.Child("doubt"))...)
 		errs = append(errs, validateLength(s.Obstacle, MaxMessage, at.Child("obstacle"))...)
+		errs = append(errs, validateLength(string(s.Verdict), MaxMessage, at.Child("verdict"))...)
+		errs = append(errs, validateLength(s.Cause, MaxMessage, at.Child("cause"))...)
+		errs = append(errs, validateLength(string(s.Step), MaxMessage, at.Child("step"))...)
+		if s.BackupProblem != nil {
+			errs = append(errs, validateLength(s.BackupProblem.Reason, MaxMessage, at.Child("backupProblem", "reason"))...)
+			errs = append(errs, validateLength(s.BackupProblem.Message, MaxMessage, at.Child("backupProblem", "message"))...)
+		}
 		if s.Move != nil {
 			errs = append(errs, validateLength(s.Move.Reason, MaxMessage, at.Child("move", "reason"))...)
 			errs = append(errs, validateLength(s.Move.Message, MaxMessage, at.Child("move", "message"))...)

@@ -16,18 +16,29 @@ type GuestStatusApplyConfiguration struct {
 	Contract *string `json:"contract,omitempty"`
 	// state is Staged, Requesting, Starting, Running, Unhealthy, Changed, Restoring, RestoreFailed,
 	// Moving, MoveBlocked, Stopping, Stopped, Suspended, Unreachable, BootFailed, UserDataFailed,
-	// Ending, Ended, Failed, OnHold or ManagedElsewhere.
+	// Ending, Ended, Failed, Denied, OnHold or ManagedElsewhere. The guest of a job can also be Complete
+	// or DeadlineExceeded.
 	State *socialwebv1alpha1.GuestState `json:"state,omitempty"`
 	// reason tells programs why the guest has this state. It is usually the reason of a condition.
 	Reason *string `json:"reason,omitempty"`
-	// message explains the state to people, in at most 1024 bytes. It can quote the host or the guest.
+	// verdict is Reached if the contract has reached its spec, Waiting if it can still do so by itself, and
+	// Failed if you must act. It applies to the generation in status.observedGeneration.
+	Verdict *socialwebv1alpha1.Verdict `json:"verdict,omitempty"`
+	// cause tells programs why the verdict is not Reached. It is a reason of Reconciling or Stalled.
+	Cause *string `json:"cause,omitempty"`
+	// step is what the controllers are doing for the contract, such as Bidding or Configuring. It can
+	// be set although the verdict is Reached, for example while user data runs as a service.
+	Step *socialwebv1alpha1.GuestStep `json:"step,omitempty"`
+	// ready is true if the contract does not keep the condition Ready from being True.
+	Ready *bool `json:"ready,omitempty"`
+	// message explains the cause and the state to people, in at most 1024 bytes. It can quote the host or the guest.
 	Message *string `json:"message,omitempty"`
 	// since is when the guest entered this state.
 	Since *v1.Time `json:"since,omitempty"`
 	// outdated is true if the contract has changed since its guest was requested.
 	Outdated *bool `json:"outdated,omitempty"`
-	// obstacle is what keeps the contract's newest guest from becoming ready, if it may not pass by
-	// itself: CheckFailed, ConnectionFailed, GuestUnreachable, NoHost, NotDelivered or SecretMissing.
+	// obstacle is what keeps the step from finishing, if it may not pass by itself, such as CheckFailed,
+	// ConnectionFailed, GuestUnreachable, NoHost, NotDelivered or SecretMissing.
 	Obstacle *string `json:"obstacle,omitempty"`
 	// waitingSince is when the contract began to wait for a host to start its first guest or a
 	// replacement. A retry does not reset it. It is absent if the contract waits for no host.
@@ -38,6 +49,8 @@ type GuestStatusApplyConfiguration struct {
 	Price *string `json:"price,omitempty"`
 	// move describes the move that is due or in progress.
 	Move *MoveStatusApplyConfiguration `json:"move,omitempty"`
+	// backupProblem is set while the guest's backups fail or are overdue.
+	BackupProblem *BackupProblemApplyConfiguration `json:"backupProblem,omitempty"`
 	// doubt is set if the contract may have a guest that this installation does not manage. It is
 	// Vanished or RecordHidden. Such a contract gets no new guest automatically.
 	Doubt *string `json:"doubt,omitempty"`
@@ -70,6 +83,38 @@ func (b *GuestStatusApplyConfiguration) WithState(value socialwebv1alpha1.GuestS
 // If called multiple times, the Reason field is set to the value of the last call.
 func (b *GuestStatusApplyConfiguration) WithReason(value string) *GuestStatusApplyConfiguration {
 	b.Reason = &value
+	return b
+}
+
+// WithVerdict sets the Verdict field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Verdict field is set to the value of the last call.
+func (b *GuestStatusApplyConfiguration) WithVerdict(value socialwebv1alpha1.Verdict) *GuestStatusApplyConfiguration {
+	b.Verdict = &value
+	return b
+}
+
+// WithCause sets the Cause field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Cause field is set to the value of the last call.
+func (b *GuestStatusApplyConfiguration) WithCause(value string) *GuestStatusApplyConfiguration {
+	b.Cause = &value
+	return b
+}
+
+// WithStep sets the Step field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Step field is set to the value of the last call.
+func (b *GuestStatusApplyConfiguration) WithStep(value socialwebv1alpha1.GuestStep) *GuestStatusApplyConfiguration {
+	b.Step = &value
+	return b
+}
+
+// WithReady sets the Ready field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Ready field is set to the value of the last call.
+func (b *GuestStatusApplyConfiguration) WithReady(value bool) *GuestStatusApplyConfiguration {
+	b.Ready = &value
 	return b
 }
 
@@ -134,6 +179,14 @@ func (b *GuestStatusApplyConfiguration) WithPrice(value string) *GuestStatusAppl
 // If called multiple times, the Move field is set to the value of the last call.
 func (b *GuestStatusApplyConfiguration) WithMove(value *MoveStatusApplyConfiguration) *GuestStatusApplyConfiguration {
 	b.Move = value
+	return b
+}
+
+// WithBackupProblem sets the BackupProblem field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the BackupProblem field is set to the value of the last call.
+func (b *GuestStatusApplyConfiguration) WithBackupProblem(value *BackupProblemApplyConfiguration) *GuestStatusApplyConfiguration {
+	b.BackupProblem = value
 	return b
 }
 
