@@ -188,9 +188,6 @@ ON_POSTGRES := $(filter postgres,$(STORE))
 # The number of packages to test in parallel. Tests often wait, so three packages fit on two cores.
 PACKAGES := 3
 
-# `make lint` runs go vet, so the tests do not run it again. Only `make test` and its other tiers accept cached results.
-GO_TEST_CACHED = $(FAST_GC) $(GO) test -vet=off $(COVER_TEST)
-GO_TEST = $(GO_TEST_CACHED) -count=1
 PACKAGE_FLAGS = $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m
 
 # Every package is in one of four tiers. `make test` runs those that none of these lists names, which are mainly
@@ -216,14 +213,20 @@ REPEATED_PKGS := ./test/api ./test/kcp ./test/kubectl ./internal/atproto
 SAMPLE_PKGS := ./test/kubectl ./test/api ./internal/storage/repostore ./test/simulation
 SAMPLE_TESTS := TestReadmeTranscripts|TestLateEventsChangeNoAnswer|TestStorageSuiteRaw|TestStorageSuiteCached|TestChain|TestChainWithData|TestReleasedRoutesAndFields
 
-# With STRICT=1, a test fails if the machine cannot run it, and no result is cached. Only the quick tiers leave that to the caller.
+# With STRICT=1, a test fails if the machine cannot run it. Only the quick tiers leave that to the caller.
 REQUESTED_STRICT := $(STRICT)
 ifneq ($(filter-out 0 1,$(STRICT)),)
 $(error STRICT is "$(STRICT)": set it to 1, or leave it out)
 endif
 export STRICT := 1
 test test-units test-rest test-quick-packages test-samples reference-pds-if-possible: STRICT := $(REQUESTED_STRICT)
-TEST_FLAGS = $(if $(filter 1,$(STRICT)),-count=1) $(PACKAGE_FLAGS)
+
+# With UNCACHED=1, no earlier result is accepted. The quick tiers and the gate leave that to the caller.
+REQUESTED_UNCACHED := $(UNCACHED)
+export UNCACHED := 1
+gate test test-units test-rest test-quick-packages test-samples test-postgres verify: UNCACHED := $(REQUESTED_UNCACHED)
+# `make lint` runs go vet, so the tests do not run it again.
+GO_TEST = $(FAST_GC) $(GO) test -vet=off $(COVER_TEST) $(if $(UNCACHED),-count=1)
 
 # The tests start every service that they need, on loopback.
 .PHONY: test
@@ -239,7 +242,7 @@ ifeq ($(MAKELEVEL),0)
 endif
 else
 	@targets=$$(hack/test-requirements.sh $(PKGS)); test -z "$$targets" || $(MAKE) --no-print-directory --silent $$targets
-	hack/report-left-out.sh env $(GO_TEST_CACHED) $(TEST_FLAGS) $(PKGS) $(ARGS)
+	hack/report-left-out.sh env $(GO_TEST) $(PACKAGE_FLAGS) $(PKGS) $(ARGS)
 endif
 
 # Lists the packages with tests that match the first argument, but not the second.
@@ -247,25 +250,25 @@ packages_except = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Impor
 
 .PHONY: test-quick-packages
 test-quick-packages:
-	@TEST_PDS=embedded $(GO_TEST_CACHED) $(TEST_FLAGS) $(ARGS) $(call packages_except,./...,$(UNIT_PKGS) $(REST_PKGS) $(INTEGRATION_PKGS))
+	@TEST_PDS=embedded $(GO_TEST) $(PACKAGE_FLAGS) $(ARGS) $(call packages_except,./...,$(UNIT_PKGS) $(REST_PKGS) $(INTEGRATION_PKGS))
 
 .PHONY: test-units
 test-units: ## Run the unit tests of guests, providers, backups, the gateway and the development tools
-	@hack/report-left-out.sh env TEST_PDS=embedded $(GO_TEST_CACHED) $(TEST_FLAGS) $(ARGS) $(call packages_except,$(UNIT_PKGS),$(REST_PKGS))
+	@hack/report-left-out.sh env TEST_PDS=embedded $(GO_TEST) $(PACKAGE_FLAGS) $(ARGS) $(call packages_except,$(UNIT_PKGS),$(REST_PKGS))
 
 .PHONY: test-samples
 test-samples: bin/kubectl
-	@TEST_PDS=embedded $(GO_TEST_CACHED) $(TEST_FLAGS) -run '^($(SAMPLE_TESTS))$$' $(ARGS) $(SAMPLE_PKGS)
+	@TEST_PDS=embedded $(GO_TEST) $(PACKAGE_FLAGS) -run '^($(SAMPLE_TESTS))$$' $(ARGS) $(SAMPLE_PKGS)
 
 .PHONY: test-rest
 test-rest: ## Run the remaining tests that start servers
 	@TEST_PDS=embedded $(MAKE) --no-print-directory test PKGS="$(REST_PKGS)"
 
-# verify mostly computes, so it runs beside the targets that mostly wait.
-GATE := gate-tools test test-units +verify e2e-guests test-console test-postgres test-rest
+# verify mostly computes, so it runs beside the targets that mostly wait. test-rest includes the samples of `make test`.
+GATE := gate-tools test-quick-packages test-units +verify e2e-guests test-console test-postgres test-rest
 
 .PHONY: gate
-gate: needs-gate user-namespaces ## Run what every change must pass: test, test-units, verify, e2e-guests, test-console, test-postgres and test-rest
+gate: needs-gate user-namespaces ## Run what every change must pass: test, test-units, verify, e2e-guests, test-console, test-postgres and test-rest (UNCACHED=1)
 	@hack/run-targets.sh $(GATE)
 
 # Builds the files that the gate's concurrent targets share. npm waits for the disk while Go compiles.
@@ -344,9 +347,9 @@ verify: ## Check formatting, file sizes, modules and generated files, and run th
 	hack/verify-modules.sh
 	$(GO) mod tidy -diff
 	hack/licenses.sh ./cmd/... >/dev/null
-	hack/verify-lexicons.sh
-	hack/verify-codegen.sh
-	cd hack/deploy && $(GO) mod tidy -diff && $(GO_TEST) ./...
+	hack/unless-unchanged.sh lexicons 'go.mod go.sum hack lexicons internal/atproto/socialweb' hack/verify-lexicons.sh
+	hack/unless-unchanged.sh codegen 'go.mod go.sum hack pkg/apis pkg/generated artifacts/kcp' hack/verify-codegen.sh
+	cd hack/deploy && $(GO) mod tidy -diff && $(GO_TEST) -count=1 ./...
 	@$(MAKE) --no-print-directory lint-web verify-reference verify-example lint
 
 # The reports of 2026-11-05. The result changes with the reports, so the audit is not part of the gate.
@@ -362,7 +365,7 @@ lint-web: $(WEB_TOOLS) ## Run ESLint on the console's page, and check its JSDoc 
 
 .PHONY: verify-example
 verify-example: build user-namespaces
-	cd examples/provider && $(GO) mod tidy -diff && $(GO_TEST) ./...
+	cd examples/provider && $(GO) mod tidy -diff && $(GO_TEST) -count=1 ./...
 
 # The end-to-end tests use the same programs, so the gate builds them only once.
 .PHONY: verify-reference

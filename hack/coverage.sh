@@ -20,7 +20,7 @@ mkdir -p "$COVERAGE_DATA"
 # An instrumented program prints a warning in ordinary use.
 trap 'make --silent build' EXIT
 status=0
-make --no-print-directory --keep-going COVER_BUILD=-cover COVER_TEST="-coverpkg=./... -exec '$PWD/hack/coverage.sh --exec'" "$@" || status=$?
+make --no-print-directory --keep-going UNCACHED=1 COVER_BUILD=-cover COVER_TEST="-coverpkg=./... -exec '$PWD/hack/coverage.sh --exec'" "$@" || status=$?
 
 go tool covdata textfmt -i "$COVERAGE_DATA" -o "$out/all.txt"
 grep -vE "^$module/(test|hack|pkg/generated|internal/testutil|internal/atproto/socialweb)/|/zz_generated" "$out/all.txt" >"$out/profile.txt"

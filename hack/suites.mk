@@ -29,7 +29,8 @@ NODE_PKGS := ./test/node/install ./test/node/network ./internal/provider/kuberne
 ON_NODE = $(if $(filter ./...,$(PKGS)),$(NODE_PKGS),$(filter $(NODE_PKGS),$(PKGS)))
 
 # Each package starts its own control plane, so two packages at a time are enough.
-E2E_TEST = $(GO_TEST) -tags e2e -p 2 -timeout $(E2E_TIMEOUT) $(ARGS)
+# Go's cache does not notice the programs in bin that these tests start.
+E2E_TEST = $(GO_TEST) -count=1 -tags e2e -p 2 -timeout $(E2E_TIMEOUT) $(ARGS)
 E2E_TIMEOUT := 15m
 CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
 # The script that builds this image first builds services-bare.qcow2.

@@ -127,6 +127,40 @@ func TestOnlyTheQuickTiersMaySkipATest(t *testing.T) {
 	require.Equal(t, []string{"<1>"}, strictness(gate...))
 }
 
+func TestOnlyTheGateOfADeveloperAcceptsEarlierResults(t *testing.T) {
+	t.Parallel()
+	counts := func(args ...string) []string {
+		const printCount = `GO=sh -c 'if [ "$$0" = test ]; then case "$$*" in *-count=1*) echo "<1>";; *) echo "<>";; esac; fi'`
+		out := runMake(t, append(args, "--silent", "--old-file=needs-gate", "--old-file=user-namespaces", printCount, "packages_except=.", "GATE=test-quick-packages test-units")...)
+		return slices.Compact(regexp.MustCompile(`<.?>`).FindAllString(out, -1))
+	}
+	require.Equal(t, []string{"<>"}, counts("gate"))
+	require.Equal(t, []string{"<1>"}, counts("gate", "UNCACHED=1"))
+	require.Equal(t, []string{"<1>"}, counts("simulation"))
+	ci, err := os.ReadFile("../../.ci/run")
+	require.NoError(t, err)
+	require.Contains(t, string(ci), "gate UNCACHED=1")
+}
+
+func TestACheckIsRepeatedAfterAFailureOrAnEdit(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	script, err := os.ReadFile("../../hack/unless-unchanged.sh")
+	require.NoError(t, err)
+	require.NoError(t, os.Mkdir(dir+"/hack", 0o755))
+	require.NoError(t, os.WriteFile(dir+"/hack/check.sh", script, 0o644))
+	require.NoError(t, exec.CommandContext(t.Context(), "git", "init", "--quiet", dir).Run())
+	runs := func(input string, environment ...string) bool {
+		require.NoError(t, os.WriteFile(dir+"/input", []byte(input), 0o644))
+		cmd := exec.CommandContext(t.Context(), "bash", dir+"/hack/check.sh", "name", "input", "grep", "good", "input")
+		cmd.Env = append(append(os.Environ(), "UNCACHED="), environment...)
+		out, err := cmd.Output()
+		require.Equal(t, strings.Contains(input, "good"), err == nil)
+		return !strings.Contains(string(out), "(cached)")
+	}
+	require.Equal(t, []bool{true, false, true, true, true, true}, []bool{runs("good"), runs("good"), runs("good", "UNCACHED=1"), runs("good too"), runs("bad"), runs("bad")})
+}
+
 func TestAnUnknownValueOfStrictIsRefused(t *testing.T) {
 	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), "make", "help", "STRICT=true")
