@@ -127,3 +127,30 @@ func TestThrottledPollTimesOut(t *testing.T) {
 	_, err = c.AwaitEntry(ctx, DeclaredGuest{Deployment: d}, Quiet(), UntilReady)
 	require.ErrorContains(t, err, "timed out")
 }
+
+func TestWhatEachCommandAccepts(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		change                   func(*Deployment, *v1alpha1.GuestStatus)
+		ready, serving, replaced bool
+	}{
+		"running":             {func(*Deployment, *v1alpha1.GuestStatus) {}, true, true, true},
+		"only in the record":  {func(d *Deployment, _ *v1alpha1.GuestStatus) { d.Status.Requests = nil }, false, false, false},
+		"with long user data": {func(_ *Deployment, g *v1alpha1.GuestStatus) { g.Step = v1alpha1.StepConfiguring }, false, false, true},
+		"powered off": {func(_ *Deployment, g *v1alpha1.GuestStatus) {
+			g.State, g.Verdict, g.Cause = v1alpha1.GuestStopped, v1alpha1.VerdictFailed, v1alpha1.ReasonPoweredOff
+		}, false, true, true},
+		"outdated": {func(_ *Deployment, g *v1alpha1.GuestStatus) { g.Verdict, g.Outdated = v1alpha1.VerdictWaiting, true }, false, true, false},
+	} {
+		d := version(1, 1, v1alpha1.VerdictReached, "")
+		d.Status.Requests = []v1alpha1.ContractRequest{{Contract: "db", UID: "1"}}
+		tt.change(d, &d.Status.States[0])
+		var got []bool
+		for _, check := range []Check{UntilReady, UntilServing, UntilReplaced} {
+			p, err := Requested(check)(t.Context(), &Entry{DeclaredGuest{d, "db"}, d.EntryOf("db")})
+			require.NoError(t, err)
+			got = append(got, p.Ready)
+		}
+		assert.Equal(t, []bool{tt.ready, tt.serving, tt.replaced}, got, name)
+	}
+}

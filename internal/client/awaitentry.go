@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/model/compute"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/util/find"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -44,7 +45,7 @@ func (g DeclaredGuest) HasSuccessor() bool {
 // A Check says what a command waits for.
 type Check func(ctx context.Context, e *Entry) (Progress, error)
 
-// Requested extends a check, so that it fails once the contract is no longer meant to have a guest.
+// Requested extends a check, so that it fails once the contract is no longer meant to have a guest of this installation.
 func Requested(check Check) Check {
 	return func(ctx context.Context, e *Entry) (Progress, error) {
 		switch c := e.Deployment.Declared(e.Contract); {
@@ -52,6 +53,10 @@ func Requested(check Check) Check {
 			return Progress{}, errors.New("the guest ended before it was ready: check that the user data does not power it off, and that --ttl is long enough")
 		case c == nil || c.State != v1alpha1.ContractRequested || e.Deployment.Meta.DeletionTimestamp != nil:
 			return Progress{}, fmt.Errorf("%s was staged, released or deleted before its guest was ready", e.DeclaredGuest)
+		case e.Status.State == v1alpha1.GuestManagedElsewhere:
+			return Blocked("this installation does not manage the guest: " + e.Status.Message), nil
+		case e.Deployment.HasGuest(e.Contract) && e.Request().UID == "": // The phase comes from the record.
+			return e.Until(false), nil
 		}
 		return check(ctx, e)
 	}
@@ -60,6 +65,15 @@ func Requested(check Check) Check {
 // UntilReady waits until a contract has reached its spec. Unlike `wait`, it also waits for user data that runs for long.
 func UntilReady(_ context.Context, e *Entry) (Progress, error) {
 	return e.Until(e.Status.Verdict == v1alpha1.VerdictReached && e.Deployment.HasGuest(e.Contract) && !e.At(v1alpha1.StepConfiguring)), nil
+}
+
+// UntilServing waits until a contract has one guest, which has applied its user data and passes its checks. Unlike UntilReady, it
+// accepts a guest that is off or lacks an edit.
+func UntilServing(_ context.Context, e *Entry) (Progress, error) {
+	settled := e.Deployment.HasGuest(e.Contract) && !e.HasSuccessor() && e.At("", v1alpha1.StepComparingPorts)
+	p := e.Until(settled && e.Status.State != v1alpha1.GuestUserDataFailed)
+	p.Blocked = p.Blocked && (e.Status.Cause != fault.ReasonChanged || settled)
+	return p, nil
 }
 
 // UntilDeployed waits until a contract's guest has its data and its Secret.
@@ -162,7 +176,7 @@ const storagePatience = 2 * time.Minute
 // The caller has just read the backup storage, so a failure of that storage is probably temporary.
 func (c *Client) AwaitService(ctx context.Context, g DeclaredGuest, o *DataOptions) (string, error) {
 	p, err := c.awaitPair(ctx, g, o, func(ctx context.Context, e *Entry) (Progress, error) {
-		p, err := UntilReady(ctx, e)
+		p, err := UntilServing(ctx, e)
 		if e.Status.Cause == v1alpha1.ReasonStorageUnavailable {
 			p.Patience = storagePatience
 		}

@@ -51,6 +51,7 @@ func (c *Client) awaitAll(ctx context.Context, d *Deployment, goals []Goal, time
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, g := range goals {
+		g.Observe = func(_ context.Context, seen *Deployment) { d = seen } // The next goal must not be judged by an earlier version.
 		err := c.AwaitGoal(ctx, d, g)
 		if wait.Interrupted(err) || errors.Is(err, context.DeadlineExceeded) {
 			return fmt.Errorf("timed out waiting for the condition on %s%s", t.Plural(), c.NotReadyReason(ctx, t))

@@ -143,7 +143,7 @@ func (o *Observed) jobResult(r result, status *v1alpha1.EphemeralInfraStatus) (s
 	state = o.jobState(r, outcome, status.EndReason)
 	was := cmp.Or(d.Status.StateOf(r.name), &v1alpha1.GuestStatus{})
 	final := []v1alpha1.GuestState{v1alpha1.GuestComplete, v1alpha1.GuestFailed, v1alpha1.GuestDeadlineExceeded}
-	if slices.Contains(final, was.State) && was.Verdict != v1alpha1.VerdictWaiting && (outcome != nil || terminal(r.phase())) {
+	if slices.Contains(final, was.State) && (outcome != nil || terminal(r.phase()) && !o.renewed(r)) {
 		state = was.State
 	}
 	switch {

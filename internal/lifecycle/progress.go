@@ -49,6 +49,8 @@ func (o *Observed) currentStep(m mode, r result) progress {
 		return doing(v1alpha1.StepBidding)
 	case r.awaitsPower():
 		return r.powerProgress()
+	case compute.Role(cc) == v1alpha1.DataFenced && !r.overridesPower() && cc.Spec.Power() != o.Deployment.powerOf(o.Deployment.contract(r.name), cc):
+		return doing(v1alpha1.StepChangingPower) // The request applies to the guest that remains.
 	case r.move != nil && inEffect(r.replacementEntry):
 		return s.moveProgress(r)
 	case inEffect(r.replacementEntry):
@@ -182,7 +184,13 @@ func releaseProgress(cc *v1alpha1.ComputeContract) progress {
 
 // awaitsPower reports whether a guest that has started has a power request that its host has not applied.
 func (r result) awaitsPower() bool {
-	return r.power != nil && r.power.Status != metav1.ConditionTrue && compute.Held(r.current)
+	return r.power != nil && r.power.Status != metav1.ConditionTrue && compute.Held(r.current) && !r.overridesPower()
+}
+
+// overridesPower reports whether a move gives the contract's guest another power state than the spec does. See halts and runsUntilItWorks.
+func (r result) overridesPower() bool {
+	halted := compute.Role(r.current) == v1alpha1.DataFenced && compute.Data(r.current).FinalBackupFailed
+	return halted || r.data.Previous != nil && r.data.Previous.Stopped && promotedFailure(r.current) == ""
 }
 
 func (r result) powerProgress() progress {

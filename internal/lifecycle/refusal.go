@@ -67,6 +67,11 @@ func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.E
 	if len(names) > 0 {
 		ours += joinNames(names) + ": "
 	}
+	for i := 0; first.Do == AddFinalizer && i < len(d.Spec.Contracts); i++ { // No contract can be requested without it.
+		if c := &d.Spec.Contracts[i]; modeLive.want(c) == wantRequested {
+			names = append(names, c.Name)
+		}
+	}
 	next := condition(v1alpha1.ConditionContractsAdmitted, false, first.Reason, printable.Prefix(ours+d.hideSecrets(first.Text), maxMessage), d.Generation, now)
 	if last := meta.FindStatusCondition(status.Conditions, next.Type); last != nil && last.ObservedGeneration == next.ObservedGeneration && status.RefusedAction != "" {
 		same := last.Reason == next.Reason && strings.HasPrefix(last.Message, ours) && shape(last.Message) == shape(next.Message)

@@ -54,7 +54,8 @@ func (o *Observed) reportStates(out *Decision) {
 		g.Contract, g.Doubt, g.Since = r.name, r.doubt, now
 		g.Outdated, g.BackupProblem = r.stale, o.backupProblem(r, limit)
 		was := cmp.Or(o.Deployment.Status.StateOf(r.name), &v1alpha1.GuestStatus{})
-		if refusal := o.Deployment.refusal(out.Status.Conditions); refusal.Type != "" && (r.taken || was.Cause == refusal.Reason) {
+		retries := slices.ContainsFunc(r.acts, func(a Action) bool { return string(a.Do) == out.Status.RefusedAction })
+		if refusal := o.Deployment.refusal(out.Status.Conditions); refusal.Type != "" && (r.taken || retries && was.Cause == refusal.Reason) {
 			refuse(&g, refusal)
 		}
 		g.Reason, g.Cause, g.Message = printable.Prefix(g.Reason, maxWord), printable.Prefix(g.Cause, maxWord), printable.Prefix(g.Message, limit)

@@ -89,6 +89,8 @@ func (s step) describeSuccessor(r *result) {
 	case !compute.Claimed(next):
 		r.move = moveAt(v1alpha1.ReasonRestoring, ended+"the new guest receives the data"+dataProblem(next, v1alpha1.ConditionRestored))
 		r.move.stuck = compute.DataFailure(next.Status.Conditions, v1alpha1.ConditionRestored) != nil
+	case s.looksForBackup(*r): // The user has answered a failure.
+		r.move = moveAt(v1alpha1.ReasonRestoring, ended+"looking for the backup that data.from names")
 	case promotedFailure(next) != "":
 		r.move = &moveReport{reason: v1alpha1.ReasonMoveFailed, message: ended + "the new guest failed: " + promotedFailure(next)}
 	case r.unmetChecks != nil && compute.Configured(next):

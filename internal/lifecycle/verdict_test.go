@@ -120,6 +120,11 @@ func TestDeniedRequestIsDenied(t *testing.T) {
 	require.Equal(t, "Failed Denied Bidding", verdictOf(&denied))
 	decide()
 	require.Equal(t, denied, *d.Status.StateOf("front"), "a retry must not change the entry")
+
+	d.Spec.Contracts = append(d.Spec.Contracts, v1alpha1.Contract{Name: "back", State: requested})
+	d.Status = Decide(&Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Listed: true,
+		Found: map[string]*v1alpha1.ComputeContract{"front": contract("7:Held"), "back": nil}}).Status
+	require.Equal(t, "Reached", verdictOf(d.Status.StateOf("front")), "only the other contract can still be refused")
 }
 
 func TestEachGuestOfAJobHasItsOwnOutcome(t *testing.T) {

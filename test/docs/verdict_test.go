@@ -21,7 +21,7 @@ import (
 var conditionReaders = map[string][]string{
 	"refuse or explain a change before it is made": {
 		"adoption/adopt.go:withdrawForOrphan", "client/accountoutage.go:MoveUnderWay", "client/accountoutage.go:outageReported", "client/guestpair.go:Unavailable",
-		"guestdata/backup.go:allowDrop", "guestdata/backup.go:retryFinalBackup", "guestdata/move.go:checkHandover", "guestdata/move.go:reverted",
+		"guestdata/backup.go:allowDrop", "guestdata/backup.go:retryFinalBackup", "guestdata/move.go:AbortMove", "guestdata/move.go:checkHandover", "guestdata/move.go:reverted",
 		"guestdata/restore.go:confirmRestore", "guestdata/stopfirst.go:checkStopFirst", "guestdata/stopfirst.go:steer",
 		"guestdata/unsavedmounts.go:confirmHandover", "guestdata/unsavedmounts.go:nameUnsavedMounts",
 		"projects/project.go:updatableGuest", "projects/projectrollout.go:updateInPlace", "provision/power.go:checkPowerChange", "rescue/gaps.go:gap",

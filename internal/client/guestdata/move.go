@@ -225,7 +225,8 @@ func AbortMove(ctx context.Context, c *client.Client, g client.DeclaredGuest, o 
 	}
 	warnReverted(o, p, result, fields)
 	result.Changed = true
-	return result, awaitResult(ctx, c, g.Contract, result, o, untilResumed(p.Current.UID))
+	hadFailed := compute.Reason(p.Current, v1alpha1.ConditionConfigured) == v1alpha1.ReasonUserDataFailed
+	return result, awaitResult(ctx, c, g.Contract, result, o, untilResumed(p.Current.UID, hadFailed))
 }
 
 func instructAbort(ctx context.Context, o *client.DataOptions, old *v1alpha1.ComputeContract, next v1alpha1.ContractRequest) error {
@@ -241,7 +242,8 @@ func instructAbort(ctx context.Context, o *client.DataOptions, old *v1alpha1.Com
 }
 
 // untilResumed waits until the old guest of an aborted move continues, passes its checks and listens on its ports.
-func untilResumed(old types.UID) client.Check {
+// If hadFailed is true, the failure of that guest's user data is no result of the move.
+func untilResumed(old types.UID, hadFailed bool) client.Check {
 	return func(_ context.Context, e *client.Entry) (client.Progress, error) {
 		failure := func(patience time.Duration, advice string) (client.Progress, error) {
 			p := client.Blocked("the old guest continues, but " + e.Status.Message + advice)
@@ -257,7 +259,7 @@ func untilResumed(old types.UID) client.Check {
 			return client.Progress{Step: fault.Steps[g.Step]}, nil
 		case e.HasSuccessor() || e.At(v1alpha1.StepResuming):
 			return e.Until(false), nil
-		case g.Cause == v1alpha1.ReasonUserDataFailed:
+		case g.State == v1alpha1.GuestUserDataFailed && !hadFailed:
 			return failure(0, "; it does not run again: see kubectl infra logs "+e.Args())
 		case e.At(v1alpha1.StepChecking) && g.Cause == v1alpha1.ReasonCheckFailed:
 			return failure(fault.PortsPatience, "; "+compute.MessageResumed)
@@ -266,7 +268,8 @@ func untilResumed(old types.UID) client.Check {
 		case g.Obstacle == v1alpha1.ReasonPortsMissing:
 			return failure(fault.PortsPatience, "")
 		}
-		return client.Progress{Step: fault.Steps[e.Status.Step], Ready: !e.At(v1alpha1.StepComparingPorts)}, nil
+		// Any other step, such as a brief change of the power state, can hide those above.
+		return client.Progress{Step: fault.Steps[e.Status.Step], Ready: e.At("", v1alpha1.StepConfiguring)}, nil
 	}
 }
 

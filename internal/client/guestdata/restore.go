@@ -258,6 +258,9 @@ func untilRestored(data *v1alpha1.ContractData) client.Check {
 		if e.Status.Cause == v1alpha1.ReasonBackupNotFound {
 			return client.Progress{}, fmt.Errorf("%w: %s", errNoSuchBackup, printable.Line(e.Status.Message))
 		}
-		return client.UntilReady(ctx, e)
+		if !e.TookOver() || e.Remembered().Previous != nil {
+			return e.Until(false), nil
+		}
+		return client.UntilServing(ctx, e)
 	}, func(c *v1alpha1.Contract) bool { return c.Data.RestoreKey() == data.RestoreKey() })
 }

@@ -78,7 +78,7 @@ func AwaitPower(ctx context.Context, c *client.Client, g client.DeclaredGuest, w
 func powerProgress(e *client.Entry, want v1alpha1.AwardPower) (client.Progress, error) {
 	s, d := e.Status, e.Deployment
 	off := slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == e.Contract && g.StopReason != "" })
-	stops, inDowntime := want.PowerState == v1alpha1.PowerStopped, s.Move != nil && e.HasSuccessor() && s.Move.Step != 1 && !off
+	stops, inDowntime := want.PowerState == v1alpha1.PowerStopped, s.Move != nil && e.HasSuccessor() && s.Move.Step > 1 && !off
 	switch c := d.Declared(e.Contract); {
 	case c == nil || !d.HasGuest(e.Contract) && !d.AwaitsGuest(e.Contract):
 		return client.Progress{}, fmt.Errorf("its guest has ended: %s", printable.Line(s.Message))
@@ -86,7 +86,7 @@ func powerProgress(e *client.Entry, want v1alpha1.AwardPower) (client.Progress, 
 		return client.Progress{}, errors.New("somebody has changed its powerState in the meantime")
 	case s.Obstacle == v1alpha1.ReasonPowerUnsupported, s.Obstacle == v1alpha1.ReasonSuspended:
 		return client.Progress{}, errors.New(printable.Line(s.Message))
-	case e.At(v1alpha1.StepChangingPower, v1alpha1.StepStartingForBackup) && s.State != v1alpha1.GuestOnHold:
+	case e.At(v1alpha1.StepChangingPower, v1alpha1.StepStartingForBackup):
 		p := e.Until(false)
 		p.Blocked = false // The stop continues without its backup after a while, and other failures do not keep it from succeeding.
 		return p, nil
@@ -102,7 +102,7 @@ func AwaitServices(ctx context.Context, c *client.Client, g client.DeclaredGuest
 		if e.Status.State == v1alpha1.GuestUnhealthy || !e.Deployment.HasGuest(e.Contract) {
 			return client.Progress{}, errors.New(printable.Line(e.Status.Message))
 		}
-		return e.Until(!e.At(v1alpha1.StepConfiguring, v1alpha1.StepChecking)), nil
+		return e.Until(e.At("", v1alpha1.StepComparingPorts)), nil
 	}))
 	if err != nil {
 		return fmt.Errorf("the project's services do not work: %w", err)

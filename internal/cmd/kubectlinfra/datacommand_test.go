@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/model"
+	"socialweb.computer/infra-apiserver/internal/model/fault"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -173,10 +174,12 @@ func testAbortMove(t *testing.T, p plugin) {
 	require.Equal(t, before, g.contract(t))
 	g.report(t, func(*v1alpha1.InfraStatus) {})
 	b.shows(t, "Stopping the new guest") // The failure of the move is not the result of the abort.
-	g.report(t, func(s *v1alpha1.InfraStatus) {
-		s.Replacements, s.States = nil, entry(v1alpha1.GuestRunning, v1alpha1.VerdictReached, "", v1alpha1.StepComparingPorts, "")
-	})
-	b.shows(t, "Waiting for the old guest's ports")
+	for _, step := range []v1alpha1.GuestStep{v1alpha1.StepChangingPower, v1alpha1.StepComparingPorts} {
+		g.report(t, func(s *v1alpha1.InfraStatus) {
+			s.Replacements, s.States = nil, entry(v1alpha1.GuestRunning, v1alpha1.VerdictReached, "", step, "")
+		})
+		b.shows(t, fault.Steps[step])
+	}
 	g.report(t, func(s *v1alpha1.InfraStatus) { s.States[0].Step = "" })
 	b.shows(t, "contract/db move aborted\n")
 

@@ -75,11 +75,11 @@ var Causes = []Cause{
 	{Name: v1alpha1.ReasonQuotaExceeded, Course: NeedsUser},
 	{Name: v1alpha1.ReasonWebhookFailed, Course: NeedsUser},
 	{Name: v1alpha1.ReasonOtherExecutor, Course: NeedsUser},
+	{Name: ReasonRetrying, Course: NeedsUser, Sentence: "the contract has failed, and will be requested again within 10 minutes"},
 
 	{Name: v1alpha1.ReasonUserDataFailed, Course: Final, Sentence: "the user data was not applied"},
 	{Name: v1alpha1.ReasonPoweredOff, Course: Final},
 	{Name: v1alpha1.ReasonMoveFailed, Course: Final},
-	{Name: ReasonRetrying, Course: Final, Sentence: "the contract has failed, and will be requested again within 10 minutes"},
 	{Name: v1alpha1.ReasonFailed, Course: Final, Sentence: "the contract has failed, and is not retried until you stage and request it again"},
 	{Name: ReasonOver, Course: Final, Sentence: "the guest has ended; stage and request the contract again, or set its state to Released"},
 	{Name: ReasonNotRequested, Course: Final, Sentence: "the job does not run, because its contracts are staged; set their state to Requested"},

@@ -76,7 +76,10 @@ func (d *Deployment) Observed(contract string) bool {
 func (d *Deployment) EntryOf(contract string) v1alpha1.GuestStatus {
 	status := d.storedEntry(contract)
 	with := func(v model.Health) {
-		status.Verdict, status.Cause, status.Step, status.Message = model.VerdictOf(v), v.Reason, "", v.Message
+		status.Verdict, status.Cause, status.Message = model.VerdictOf(v), v.Reason, v.Message
+	}
+	if !d.Observed(contract) {
+		status.Step = ""
 	}
 	switch whole, deleted := model.HealthOf(d.Meta, d.Status), d.Meta.DeletionTimestamp; {
 	case status.Verdict != "" && model.Outcome(d.Status.Conditions) != nil: // The result of a job is final.
