@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 
@@ -89,10 +90,16 @@ func (s sighting) followedBy(next sighting) sighting {
 	switch d := next.deployment; {
 	case IsAbsent(next.err), d != nil && d.Meta.UID != s.deployment.Meta.UID:
 		return sighting{deployment: s.deployment, gone: true}
-	case d == nil || d.Meta.Generation < s.deployment.Meta.Generation:
+	case d == nil || precedes(d, s.deployment):
 		return sighting{deployment: s.deployment, err: next.err}
 	}
 	return next
+}
+
+// precedes reports whether one version of a deployment is older than another.
+func precedes(a, b *Deployment) bool {
+	order, _ := resourceversion.CompareResourceVersion(a.Meta.ResourceVersion, b.Meta.ResourceVersion) // It is 0 after an error.
+	return order < 0 || a.Meta.Generation < b.Meta.Generation
 }
 
 // sight delivers the versions that follow a version of a deployment, until ctx ends. It polls while it cannot watch, as for a
@@ -106,8 +113,14 @@ func (c *Client) sight(ctx context.Context, first *Deployment) <-chan sighting {
 		}
 	}
 	go func() {
+		// The watch begins at the present, so that it repeats no earlier verdict. If the deployment is gone, it brings the last version.
+		start := first
+		if d, err := c.FailFast().cachedDeployment(ctx, first); err == nil && d.Meta.UID == first.Meta.UID && precedes(first, d) {
+			start = d
+			send(sighting{deployment: d})
+		}
 		options := &metav1.ListOptions{
-			Watch: true, ResourceVersion: first.Meta.ResourceVersion, FieldSelector: fields.OneTermEqualSelector("metadata.name", first.Name).String(),
+			Watch: true, ResourceVersion: start.Meta.ResourceVersion, FieldSelector: fields.OneTermEqualSelector("metadata.name", first.Name).String(),
 		}
 		for resumes := true; ; resumes, options.ResourceVersion = false, "0" {
 			w, err := c.FailFast().read(first.Kind).VersionedParams(options, codecOf(first.Kind)).Watch(ctx)

@@ -76,7 +76,7 @@ func version(generation, observed int64, verdict v1alpha1.Verdict, cause string)
 func TestWaitIgnoresTheVerdictsOnEarlierGenerations(t *testing.T) {
 	t.Parallel()
 	reached, failed := v1alpha1.VerdictReached, v1alpha1.VerdictFailed
-	c := serve(t, nil, version(1, 1, reached, ""), version(2, 1, failed, v1alpha1.ReasonFailed), version(2, 2, failed, v1alpha1.ReasonUserDataFailed))
+	c := serve(t, nil, nil, version(1, 1, reached, ""), version(2, 1, failed, v1alpha1.ReasonFailed), version(2, 2, failed, v1alpha1.ReasonUserDataFailed))
 	var reported []string
 	o := &DataOptions{Report: func(p Progress) { reported = append(reported, p.Obstacle) }}
 	_, err := c.AwaitEntry(t.Context(), DeclaredGuest{version(2, 1, reached, ""), "db"}, o, UntilReady)

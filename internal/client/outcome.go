@@ -17,6 +17,9 @@ import (
 // obstaclePatience is how long AwaitOutcome tolerates one obstacle of one contract, in total.
 const obstaclePatience = 10 * time.Minute
 
+// unobservedPatience is how long a controller may take to answer before AwaitOutcome mentions that.
+const unobservedPatience = 2 * time.Second
+
 // OutcomeError reports that a deployment has not reached its desired state, and will not reach it by itself.
 type OutcomeError struct {
 	// Deployment is the last version that was seen.
@@ -69,8 +72,13 @@ func CheckOutcome(d *Deployment) (reached bool, err error) {
 // It calls report whenever the reason for waiting changes, and returns the last version that it has seen.
 func (c *Client) AwaitOutcome(ctx context.Context, first *Deployment, report func(message string)) (*Deployment, error) {
 	var watched obstacles
-	var shown string
+	shown, answeredAt := "", time.Now()
 	d, last, err := c.await(ctx, first, func(p Progress) {
+		if p.cause != model.ReasonNotObserved {
+			answeredAt = time.Now()
+		} else if time.Since(answeredAt) < unobservedPatience {
+			return
+		}
 		if p.Obstacle != shown {
 			shown = p.Obstacle
 			report(shown)

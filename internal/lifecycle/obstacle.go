@@ -13,7 +13,7 @@ import (
 // obstacle returns the value of GuestStatus.Obstacle.
 func (o *Observed) obstacle(r result, p progress) string {
 	switch {
-	case p.cause == v1alpha1.ReasonPowerUnsupported, p.cause == v1alpha1.ReasonSuspended, p.cause == v1alpha1.ReasonPortsMissing:
+	case slices.Contains([]string{v1alpha1.ReasonPowerUnsupported, v1alpha1.ReasonSuspended, v1alpha1.ReasonFenced, v1alpha1.ReasonPortsMissing}, p.cause):
 		return p.cause
 	case modeOf(o.Deployment).want(o.Deployment.contract(r.name)) != wantRequested:
 		return ""

@@ -50,7 +50,7 @@ func (o *Observed) currentStep(m mode, r result) progress {
 	case r.awaitsPower():
 		return r.powerProgress()
 	case compute.Role(cc) == v1alpha1.DataFenced && !r.overridesPower() && cc.Spec.Power() != o.Deployment.powerOf(o.Deployment.contract(r.name), cc):
-		return doing(v1alpha1.StepChangingPower) // The request applies to the guest that remains.
+		return delayed(v1alpha1.StepChangingPower, v1alpha1.ReasonFenced, "the power request applies to the guest that remains after the move")
 	case r.move != nil && inEffect(r.replacementEntry):
 		return s.moveProgress(r)
 	case inEffect(r.replacementEntry):
@@ -240,9 +240,11 @@ func (s step) lookupProgress(cc *v1alpha1.ComputeContract) progress {
 // restoreFailure returns the failure that the condition Restored reports, unless it is about an earlier value of data.from.
 func (s step) restoreFailure(cc *v1alpha1.ComputeContract) *metav1.Condition {
 	failure := compute.DataFailure(cc.Status.Conditions, v1alpha1.ConditionRestored)
-	data, missing := s.Deployment.agreedData(s.name), compute.Data(cc).MissingFrom
-	otherValue := data != nil && data.From != "" && missing != "" && missing != data.From
-	if failure != nil && failure.Reason == v1alpha1.ReasonBackupNotFound && otherValue {
+	switch data, missing := s.Deployment.agreedData(s.name), compute.Data(cc).MissingFrom; {
+	case failure == nil || data == nil:
+	case data.From == "" && compute.Held(cc) && !compute.AwaitsRestore(cc):
+		return nil
+	case data.From != "" && failure.Reason == v1alpha1.ReasonBackupNotFound && missing != "" && missing != data.From:
 		return nil
 	}
 	return failure

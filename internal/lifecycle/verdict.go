@@ -41,9 +41,9 @@ func (o *Observed) wholeHealth(m mode, results []result, status *v1alpha1.Epheme
 
 // addVerdict completes an entry that has only its state.
 func (o *Observed) addVerdict(g *v1alpha1.GuestStatus, r result, out *Decision) {
-	p, v := o.progress(out.mode, r), o.entryHealth(r, out)
+	p, v, ready := o.progress(out.mode, r), o.entryHealth(r, out), o.isReady(out.mode, r)
 	if state, outcome, decided := o.jobResult(r, &out.Status); decided {
-		*g, v = inState(state, outcome.Reason, ""), outcome
+		*g, v, ready = inState(state, outcome.Reason, ""), outcome, state == v1alpha1.GuestComplete
 	}
 	if v.Type == model.ConditionReconciling && fault.CauseNamed(v.Reason).Course == fault.Normal {
 		switch {
@@ -55,8 +55,11 @@ func (o *Observed) addVerdict(g *v1alpha1.GuestStatus, r result, out *Decision) 
 			v.Reason = v1alpha1.ReasonGuestUnreachable
 		}
 	}
-	g.Step, g.Obstacle, g.Ready = p.step, o.obstacle(r, p), o.isReady(out.mode, r)
+	g.Step, g.Obstacle, g.Ready = p.step, o.obstacle(r, p), ready
 	g.Verdict, g.Cause, g.Message = model.VerdictOf(v), v.Reason, joinMessages(v.Message, p.message, g.Message)
+	if step := fault.Steps[g.Step]; g.Message == "" && g.Verdict == v1alpha1.VerdictWaiting && step != "" {
+		g.Message = strings.ToLower(step[:1]) + step[1:]
+	}
 }
 
 // entryHealth returns the health of one contract, with the causes that concern the whole deployment.

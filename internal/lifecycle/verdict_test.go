@@ -95,6 +95,9 @@ func TestContractWaitsUntilItsBackupIsFound(t *testing.T) {
 	w.contract().Data.From = "bbbbbbbb"
 	w.agree()
 	w.expectVerdict("Waiting Restoring FindingBackup")
+	w.contract().Data.From = ""
+	w.agree()
+	w.expectVerdict("Reached")
 }
 
 func TestResumedGuestReportsItsPortsWithoutDelayingAPipeline(t *testing.T) {
@@ -152,4 +155,13 @@ func TestEachGuestOfAJobHasItsOwnOutcome(t *testing.T) {
 			require.Contains(t, back.Message, tt.text)
 		}
 	}
+}
+
+func TestPowerRequestWaitsForTheEndOfAMove(t *testing.T) {
+	w := servingWorld(t)
+	w.edit("larger")
+	_, next := w.moveUntil(starting)
+	w.configure(next, metav1.ConditionFalse)
+	w.contract().RestartToken = "again"
+	require.Equal(t, v1alpha1.ReasonFenced, w.expectVerdict("Failed MoveFailed ChangingPower").Obstacle)
 }

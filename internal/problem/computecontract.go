@@ -33,7 +33,11 @@ func (s Subject) ofContract(cc *v1alpha1.ComputeContract, now time.Time) []Probl
 	case !compute.Placed(cc):
 		return found(data, s.firstMatch(serviceRules, conditions, now))
 	case cc.Spec.PowerState == v1alpha1.PowerStopped, compute.PoweredOff(cc) && compute.Role(cc) == v1alpha1.DataFenced: // The move reports a start that it needs.
-		return found(data, s.firstMatch(contractRules, conditions, now))
+		var script *Problem // A stop does not end that failure, and `wait` keeps reporting it.
+		if failed := compute.Condition(cc, v1alpha1.ConditionConfigured, isFalse); failed != nil {
+			script = s.firstMatch(serviceRules, []metav1.Condition{*failed}, now)
+		}
+		return found(script, data, s.firstMatch(contractRules, conditions, now))
 	case offline != nil:
 		return append(found(offline), s.pendingUpdates(conditions, now)...)
 	}

@@ -291,3 +291,10 @@ func TestFailingBackupIsAProblemWithoutTheComputeContract(t *testing.T) {
 	w.Contracts, infra.Status.States[0].BackupProblem = nil, &v1alpha1.BackupProblem{Reason: v1alpha1.ReasonHookFailed}
 	require.Equal(t, v1alpha1.ReasonHookFailed, only(t, w, now).Reason)
 }
+
+func TestFailedUserDataStaysAProblemAfterAStop(t *testing.T) {
+	w, _, cc := runningGuest()
+	cc.Spec.PowerState = v1alpha1.PowerStopped
+	cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionConfigured, Status: isFalse, Reason: v1alpha1.ReasonUserDataFailed}}
+	require.Equal(t, v1alpha1.ReasonUserDataFailed, only(t, w, now).Reason)
+}

@@ -169,7 +169,7 @@ func infraStates() []state {
 		{name: "staged", history: then(infra(v1alpha1.ContractStaged, ""), reconciled), want: current},
 		{name: "requested before the first reconcile", history: then(infra(v1alpha1.ContractStaged, ""), setState(v1alpha1.ContractRequested)), want: inProgress},
 		{name: "requested", history: requested, want: inProgress, cause: "no requester has claimed the contract", obstacle: "NoHost"},
-		{name: "Secret missing", history: then(requested, secretMissing), want: inProgress, cause: "SecretMissing", obstacle: "SecretMissing"},
+		{name: "Secret missing", history: then(requested, secretMissing), want: inProgress, cause: "as soon as its Secret can be read", obstacle: "SecretMissing"},
 		{name: "user data runs", history: then(requested, userDataRuns, after(9*time.Minute), reconciled), want: inProgress, cause: "user data", ready: yes, obstacle: "none"},
 		{name: "user data keeps running", history: then(requested, userDataRuns, after(10*time.Minute), reconciled), want: current},
 		{name: "user data finished", history: running, want: current, ready: yes, column: "Deployed"},

@@ -86,6 +86,8 @@ func powerProgress(e *client.Entry, want v1alpha1.AwardPower) (client.Progress, 
 		return client.Progress{}, errors.New("somebody has changed its powerState in the meantime")
 	case s.Obstacle == v1alpha1.ReasonPowerUnsupported, s.Obstacle == v1alpha1.ReasonSuspended:
 		return client.Progress{}, errors.New(printable.Line(s.Message))
+	case s.Obstacle == v1alpha1.ReasonFenced && s.Verdict == v1alpha1.VerdictFailed:
+		return e.Until(false), nil
 	case e.At(v1alpha1.StepChangingPower, v1alpha1.StepStartingForBackup):
 		p := e.Until(false)
 		p.Blocked = false // The stop continues without its backup after a while, and other failures do not keep it from succeeding.

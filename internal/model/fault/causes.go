@@ -101,7 +101,7 @@ var Causes = []Cause{
 		Severity: Critical, Remedy: "Remove the cause, delete the job, and create it again. Read its log", Command: "logs NAME",
 	}},
 	{Name: v1alpha1.ReasonDeadlineExceeded, Course: Final, Problem: Problem{
-		Severity: Critical, Remedy: "Find out what has delayed the job, delete it, and create it again. Read its log", Command: "logs NAME",
+		Severity: Critical, Remedy: "Remove the cause, delete the job, and create it again. Read its log", Command: "logs NAME",
 	}},
 }
 
