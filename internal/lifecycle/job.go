@@ -98,14 +98,7 @@ func (o *Observed) outcome(status *v1alpha1.EphemeralInfraStatus, results []resu
 		c := d.contract(r.name)
 		return modeLive.want(c) == wantRequested && r.observed != nil && !d.ranCurrentSpec(c, r.observed)
 	}
-	idle := func(r result) bool {
-		return r.configured == metav1.ConditionTrue && r.current != nil && r.current.Spec.UserData != ""
-	}
-	unplaced := func(r result) bool {
-		return modeLive.want(d.contract(r.name)) == wantRequested && (r.phase() == v1alpha1.ContractPhaseRequesting || r.blocked)
-	}
 	requested := slices.ContainsFunc(d.Spec.Contracts, func(c v1alpha1.Contract) bool { return c.State == v1alpha1.ContractRequested })
-	late := requested && status.EndReason == v1alpha1.EndedDeadline
 	switch {
 	case slices.ContainsFunc(results, failed):
 		return model.Stalled(v1alpha1.ReasonFailed, "these contracts have failed: "+joinNames(explained(results, failed, result.why)))
@@ -113,13 +106,8 @@ func (o *Observed) outcome(status *v1alpha1.EphemeralInfraStatus, results []resu
 		return model.Health{}
 	case d.neverRequested():
 		return model.Stalled(fault.ReasonNotRequested, "the job has never run, because its contracts were staged: delete it, and create it with the state Requested")
-	case late && slices.ContainsFunc(results, unplaced):
-		return model.Stalled(v1alpha1.ReasonDeadlineExceeded, "the deadline passed before these contracts had a guest: "+joinNames(explained(results, unplaced, o.delay)))
-	case late && slices.ContainsFunc(results, idle):
-		return model.Stalled(v1alpha1.ReasonDeadlineExceeded, "the user data succeeded, but these guests were still running at the deadline: "+namesOf(results, idle)+
-			"; a job must power off, so end its user data with `poweroff`, or set endWhen to Deadline if this is the expected end")
-	case late:
-		return model.Stalled(v1alpha1.ReasonDeadlineExceeded, "the deadline passed before the contracts had finished; raise ttlSeconds, or set endWhen to Deadline if this is the expected end")
+	case requested && status.EndReason == v1alpha1.EndedDeadline:
+		return model.Stalled(v1alpha1.ReasonDeadlineExceeded, o.explainLateness(results))
 	case slices.ContainsFunc(results, interrupted):
 		return model.Stalled(v1alpha1.ReasonReleased, "these guests were released or deleted before they had powered off: "+joinNames(explained(results, interrupted, result.why)))
 	case slices.ContainsFunc(results, changed):
@@ -130,8 +118,24 @@ func (o *Observed) outcome(status *v1alpha1.EphemeralInfraStatus, results []resu
 	return model.Health{}
 }
 
-// delay explains what has kept a contract from getting a guest, or returns "".
-func (o *Observed) delay(r result) string { return cmp.Or(o.progress(modeLive, r).message, r.why()) }
+// explainLateness says why a job has missed its deadline.
+func (o *Observed) explainLateness(results []result) string {
+	unplaced := func(r result) bool {
+		return modeLive.want(o.Deployment.contract(r.name)) == wantRequested && (r.phase() == v1alpha1.ContractPhaseRequesting || r.blocked)
+	}
+	idle := func(r result) bool {
+		return r.configured == metav1.ConditionTrue && r.current != nil && r.current.Spec.UserData != ""
+	}
+	switch {
+	case slices.ContainsFunc(results, unplaced):
+		delay := func(r result) string { return cmp.Or(o.progress(modeLive, r).message, r.why()) }
+		return "the deadline passed before these contracts had a guest: " + joinNames(explained(results, unplaced, delay))
+	case slices.ContainsFunc(results, idle):
+		return "the user data succeeded, but these guests were still running at the deadline: " + namesOf(results, idle) +
+			"; a job must power off, so end its user data with `poweroff`, or set endWhen to Deadline if this is the expected end"
+	}
+	return "the deadline passed before the contracts had finished; raise ttlSeconds, or set endWhen to Deadline if this is the expected end"
+}
 
 // jobResult returns the state and the health of a contract whose part in a job is decided. The state is final, because the
 // ComputeContract that shows how the guest has ended is not read again.

@@ -307,46 +307,62 @@ func (g *guest) findsNoHost(request *v1alpha1.ComputeContract) bool {
 // retried remains the same problem.
 func (g *guest) missingGuest() *Problem {
 	d := g.deployment
-	if c := d.Declared(g.Contract); c == nil || c.State != v1alpha1.ContractRequested || !g.runsHere() {
+	if c := d.Declared(g.Contract); c == nil || c.State != v1alpha1.ContractRequested || !g.runsHere() || d.Meta.DeletionTimestamp != nil {
 		return nil
 	}
 	var p *Problem
-	switch state, outage := g.status.State, g.outage(g.current, g.now); {
-	case state == v1alpha1.GuestOnHold || d.Meta.DeletionTimestamp != nil:
-		return nil
-	case state == v1alpha1.GuestDenied:
+	switch state := g.status.State; {
+	case state == v1alpha1.GuestOnHold, state == v1alpha1.GuestDenied:
 		return nil // The deployment has that problem.
 	case state == v1alpha1.GuestComplete, state == v1alpha1.GuestEnded && d.Kind != view.Infras:
 		return nil // A job is expected to end.
 	case g.status.Doubt != "":
 		p = g.problem(ReasonNoGuest, Critical, "The guest may still run. Adopt it if it is an orphan, and otherwise stage and request the contract", "orphans")
-	case g.current != nil && timeOf(g.current.Status.KeptUntil).After(g.now) && g.hasFinished():
+	case g.hasFinished():
+		p = g.finishedRequest()
+	case g.isUnclaimed():
+		p = g.ofCause()
+	default:
+		p = g.missingHost()
+	}
+	if p != nil {
+		p.Since = cmp.Or(g.status.WaitingSince, &g.status.Since).Time
+	}
+	return p
+}
+
+// finishedRequest returns the problem of a contract whose request has failed, or whose guest has ended.
+func (g *guest) finishedRequest() (p *Problem) {
+	switch {
+	case g.current != nil && timeOf(g.current.Status.KeptUntil).After(g.now):
 		p = g.problem(ReasonGuestEnded, Critical, "If you still need the guest, bring it back", "undelete NAME")
 		p.Deadline = g.current.Status.KeptUntil.Time
-	case g.hasFinished() && d.Kind != view.Infras:
+	case g.deployment.Kind != view.Infras:
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and create the guest again after deleting it", "delete NAME")
-	case g.hasFinished():
+	default:
 		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, and request the contract again after staging it", "stage NAME")
 		p.Then = [][]string{g.command("request NAME")}
-	case g.isUnclaimed():
-		return g.ofCause()
-	case g.findsNoHost(g.current) && outage != nil && !g.endedFirst():
+	}
+	return p
+}
+
+// missingHost returns a problem if no host takes the contract's request.
+func (g *guest) missingHost() (p *Problem) {
+	switch noHost, outage := g.findsNoHost(g.current), g.outage(g.current, g.now); {
+	case noHost && outage != nil && !g.endedFirst():
 		p = g.problem(ReasonNoGuest, Critical, outage.Remedy, "")
 	case compute.DeclaresData(g.current) && compute.NobodyCanBid(g.current):
 		p = g.problem(ReasonNoGuest, Critical, "Choose a host that may receive the data", "move NAME --to HOST")
-	case g.findsNoHost(g.current) && g.endedFirst():
-		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, or return to a guest like the old one", "move NAME --abort")
-	case g.findsNoHost(g.current) && g.asksOwnOffer():
-		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, or ask for a smaller guest. Show your offer and its guests", "host")
-	case g.findsNoHost(g.current):
-		p = g.problem(ReasonNoGuest, Critical, "Ask the host for the cause, or choose another host", "offers")
-	default:
+	case !noHost:
 		return nil
+	case g.endedFirst():
+		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, or return to a guest like the old one", "move NAME --abort")
+	case g.asksOwnOffer():
+		p = g.problem(ReasonNoGuest, Critical, "Remove the cause, or ask for a smaller guest. Show your offer and its guests", "host")
+	default:
+		p = g.problem(ReasonNoGuest, Critical, "Ask the host for the cause, or choose another host", "offers")
 	}
-	p.Since = cmp.Or(g.status.WaitingSince, &g.status.Since).Time
-	if !g.hasFinished() {
-		p.Message = strings.TrimSuffix("the contract has no running guest: "+p.Message, ": ")
-	}
+	p.Message = strings.TrimSuffix("the contract has no running guest: "+p.Message, ": ")
 	return p
 }
 

@@ -31,7 +31,7 @@ func TestTheExampleCompilesNoKindOfTheProduct(t *testing.T) {
 	kinds := regexp.MustCompile(`^(pkg/apis|pkg/generated|internal/model)(/|$)`)
 	dirs := []string{"examples/notes"}
 	for i := 0; i < len(dirs); i++ {
-		p, err := build.ImportDir(filepath.Join("../..", dirs[i]), 0)
+		p, err := build.ImportDir(filepath.Join("..", "..", dirs[i]), 0)
 		require.NoError(t, err)
 		for _, path := range p.Imports {
 			if dir, own := strings.CutPrefix(path, module); own && !slices.Contains(dirs, dir) {
