@@ -51,7 +51,7 @@ func (o *Observed) addVerdict(g *v1alpha1.GuestStatus, r result, out *Decision) 
 			v.Reason, v.Message = p.cause, ""
 		case p.cause != "":
 			v.Reason = p.cause
-		case g.State == v1alpha1.GuestUnreachable:
+		case g.State == v1alpha1.GuestUnreachable && r.replaced:
 			v.Reason = v1alpha1.ReasonGuestUnreachable
 		}
 	}
