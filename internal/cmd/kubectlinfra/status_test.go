@@ -102,7 +102,7 @@ func TestRequesterExplainsWhyItWaits(t *testing.T) {
 	if _, err := api.Infras().Create(t.Context(), web, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	p.treeShows(t, "front (SecretMissing", "Pending")
+	p.treeShows(t, "SecretMissing: front (the guest starts as soon as", "Pending")
 	if err := os.MkdirAll(filepath.Join(dir, "secrets", "tls"), 0o700); err != nil {
 		t.Fatal(err)
 	}
