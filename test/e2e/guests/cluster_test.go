@@ -70,7 +70,7 @@ func TestClusterOutage(t *testing.T) {
 	}
 }
 
-// The chart's edit role is sufficient by itself. A user who may not watch learns which permission is missing.
+// The chart's edit role is sufficient by itself. A user who may not watch can also wait for a guest.
 func TestClusterRoleForEditorsWorksAlone(t *testing.T) {
 	t.Parallel()
 	install(t)
@@ -82,10 +82,6 @@ func TestClusterRoleForEditorsWorksAlone(t *testing.T) {
 	k.Run(t, "infra", "create", user, "--timeout=3m")
 	k.Run(t, "infra", "ssh", user, "--", "true")
 
-	refusal := plugin(t, plane.KubectlAs(t, blind)).Fails(t, "", "infra", "create", blind, "--timeout=1m")
-	t.Log(refusal)
-	require.Regexp(t, `cannot (list|watch) resource "infras"`, refusal)
-	require.NotContains(t, refusal, "--timeout")
-	require.NotContains(t, refusal, "reflector")
+	require.Contains(t, plugin(t, plane.KubectlAs(t, blind)).Run(t, "infra", "create", blind, "--timeout=3m"), "created")
 	k.Run(t, "delete", "infra", user, blind, "--ignore-not-found")
 }
