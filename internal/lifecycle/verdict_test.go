@@ -165,3 +165,12 @@ func TestPowerRequestWaitsForTheEndOfAMove(t *testing.T) {
 	w.contract().RestartToken = "again"
 	require.Equal(t, v1alpha1.ReasonFenced, w.expectVerdict("Failed MoveFailed ChangingPower").Obstacle)
 }
+
+func TestRestartDoesNotInheritTheResultOfTheChecks(t *testing.T) {
+	w := servingWorld(t)
+	w.checkPort(80)
+	w.reportChecks(w.guests[0], metav1.ConditionTrue)
+	w.expectVerdict("Reached")
+	w.contract().RestartToken = "again"
+	w.expectVerdict("Waiting ChecksPending Checking")
+}

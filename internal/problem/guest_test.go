@@ -298,3 +298,14 @@ func TestFailedUserDataStaysAProblemAfterAStop(t *testing.T) {
 	cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionConfigured, Status: isFalse, Reason: v1alpha1.ReasonUserDataFailed}}
 	require.Equal(t, v1alpha1.ReasonUserDataFailed, only(t, w, now).Reason)
 }
+
+func TestBusyHostHasTimeToBid(t *testing.T) {
+	w, infra, cc := runningGuest()
+	cc.Status = v1alpha1.ComputeContractStatus{
+		Phase: v1alpha1.ComputeRequesting, Conditions: []metav1.Condition{{Type: v1alpha1.ConditionBidderFound, Status: isFalse, Reason: v1alpha1.ReasonNoBid}},
+	}
+	infra.Status.Contracts[0].Phase = v1alpha1.ContractPhaseRequesting
+	infra.Status.States[0] = v1alpha1.GuestStatus{Contract: "main", State: v1alpha1.GuestRequesting, Verdict: v1alpha1.VerdictWaiting, WaitingSince: new(ago(10 * time.Second))}
+	require.Empty(t, List(w, now))
+	require.Equal(t, ReasonNoGuest, only(t, w, now.Add(time.Minute)).Reason)
+}
