@@ -215,6 +215,26 @@ func TestAFailedScriptEndsItsGuestOnlyAfterItIsCorrected(t *testing.T) {
 	require.Equal(t, []string{"infra logs db"}, commands(), "the controller replaces the guest")
 }
 
+func TestTheLimitsOfALocalGuestAreNamedOnlyIfItsScriptMeetsThem(t *testing.T) {
+	for _, c := range []struct {
+		isolation, script string
+		named             bool
+	}{
+		{"process", "exit 3", false},
+		{"process", "apt-get install -y nginx", true},
+		{"process", "systemctl start nginx", true},
+		{"process", "#cloud-config\npackages: [nginx]", true},
+		{"vm", "apt-get install -y nginx", false},
+	} {
+		w, infra, cc := runningGuest()
+		infra.Spec.Contracts[0].UserData, cc.Spec.UserData = c.script, c.script
+		cc.Status.Platform = &v1alpha1.GuestPlatform{Isolation: c.isolation}
+		cc.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionConfigured, Status: isFalse, Reason: v1alpha1.ReasonUserDataFailed}}
+		remedy := only(t, w, now).Remedy
+		require.Equal(t, c.named, strings.Contains(remedy, "systemd"), "%s, %q: %s", c.isolation, c.script, remedy)
+	}
+}
+
 func TestAnUndeletedGuestKeepsTheProblemOfItsFailedScript(t *testing.T) {
 	w, infra, cc := runningGuest()
 	cc.Status.Conditions = []metav1.Condition{

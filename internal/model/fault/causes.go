@@ -57,7 +57,7 @@ var Causes = []Cause{
 	{Name: v1alpha1.ReasonDeliveryPending, Sentence: "the guest is receiving its SSH keys"},
 	{Name: v1alpha1.ReasonJobRunning, Sentence: "the job succeeds when the guest has powered off"},
 	{Name: model.ReasonNotObserved, Problem: Problem{
-		After: Patience, Severity: Critical, Remedy: "Check that infra-controller runs, with requester in --controllers (standalone: the section request)",
+		Severity: Critical, Remedy: "Check that infra-controller runs, with requester in --controllers (standalone: the section request)",
 	}},
 
 	{Name: v1alpha1.ReasonChecksPending, Sentence: "the guest does not pass its checks yet"},
