@@ -362,3 +362,19 @@ func (s *site) expectBackupNamed(g *disk) {
 	}
 	s.violate("the problem names no backup: %s", problems[0].Message)
 }
+
+// No backup follows while the guest is stopped, so nothing would clear the problem.
+func TestOneFailedReadOfTheStorageIsNoProblemForAStoppedGuest(t *testing.T) {
+	t.Parallel()
+	dataScenario(t, func(c *chain, s *site) {
+		s.deploy(dataInfra, v1alpha1.ReplaceOnChange)
+		c.must(s.setPower(dataInfra, v1alpha1.PowerStopped, ""))
+		c.settle(time.Minute)
+		for read := range 4 {
+			c.data.failAfter = 1 + read
+			s.restartControllers()
+			c.settle(time.Hour)
+			s.expectNoProblem()
+		}
+	})
+}

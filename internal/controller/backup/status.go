@@ -154,6 +154,8 @@ func (p *pass) reportFailure(err error) {
 	switch {
 	case isUnreachable(err) && (p.task == taskInspect || p.data().FinalBackup != ""):
 		return // No backup is due, and the requester reports the guest's health.
+	case p.task == taskInspect && reason == v1alpha1.ReasonStorageUnavailable && stopping(p.c) && p.newFrom() == "":
+		return // No backup follows that of the stop, so none would clear the failure.
 	case isOff(p.c, err) && compute.DataFailure(p.c.Status.Conditions, v1alpha1.ConditionBackedUp) != nil && p.c.Status.Attempt.BackupStart != nil:
 		return // The condition says why the backup has failed while the guest ran for it.
 	case isOff(p.c, err) && p.task == taskFinish:
