@@ -73,7 +73,7 @@ func (o *Observed) entryHealth(r result, out *Decision) model.Health {
 		return o.contractHealth(r)
 	case out.mode != modeLive && r.busy():
 		return model.Reconciling(fault.ReasonInProgress, messageReleasing)
-	case out.mode != modeLive && r.phase() == v1alpha1.ContractPhaseFailed:
+	case out.mode != modeLive && r.phase() == v1alpha1.ContractPhaseFailed && out.whole.Type != "": // The success of a job is final.
 		return model.Stalled(v1alpha1.ReasonFailed, r.why())
 	case out.whole.Type != model.ConditionStalled || out.whole.Reason == v1alpha1.ReasonFailed: // Another contract is the cause.
 		return model.Health{}

@@ -276,7 +276,8 @@ func (g *guest) replacementObstacle() string {
 		return ""
 	case move.Blocked:
 		return move.Message
-	case g.status.State == v1alpha1.GuestMoveBlocked || g.status.State == v1alpha1.GuestChanged:
+	case g.status.State == v1alpha1.GuestMoveBlocked, g.status.State == v1alpha1.GuestChanged,
+		g.status.State == v1alpha1.GuestStopped && g.status.Cause == fault.ReasonChanged:
 		return g.status.Message
 	case len(faults) > 0:
 		return "the new guest has a problem: " + faults[0].Message

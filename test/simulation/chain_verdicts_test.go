@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"testing"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
@@ -82,4 +83,14 @@ func (s *site) checkVerdictsAgainstProblems(problems []problem.Problem) {
 			}
 		}
 	}
+}
+
+func TestAChangeThatAStoppedGuestLacksIsAProblem(t *testing.T) {
+	t.Parallel()
+	checkSchedule(t, 365, newWritesSchedule(365))
+}
+
+func TestAStagedContractThatFailsLaterAgreesWithTheOutcomeOfItsJob(t *testing.T) {
+	t.Parallel()
+	checkSeed(t, 362)
 }
