@@ -50,6 +50,9 @@ func (s *site) checkVerdicts(d *modelview.Deployment) {
 		if is("OnHold") {
 			continue // The storage sets a hold before the controller has seen it.
 		}
+		if g == nil && d.Declared(listed.Contract) == nil {
+			continue // The record shows that another installation still releases a removed contract.
+		}
 		if p := client.ProgressOf(g); p.Ready != (g.Verdict == v1alpha1.VerdictReached) || g.Verdict == v1alpha1.VerdictFailed && (!p.Blocked || p.Obstacle == "") {
 			s.violate("V2: a command has the progress %+v for the entry %+v", p, g)
 		}
