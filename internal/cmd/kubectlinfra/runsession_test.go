@@ -93,13 +93,12 @@ func (r *runProcess) enter(t *testing.T, after, line string) {
 	require.NoError(t, err)
 }
 
-// exits() waits until the process has exited with one of the codes.
-func (r *runProcess) exits(t *testing.T, codes ...int) {
+func (r *runProcess) exits(t *testing.T, code int) {
 	t.Helper()
 	timeout := time.AfterFunc(testwait.Timeout, func() { _ = r.Process.Kill() })
 	defer timeout.Stop()
 	_ = r.Wait() // the exit code is checked
-	require.Contains(t, codes, r.ProcessState.ExitCode(), r.out.String())
+	require.Equal(t, code, r.ProcessState.ExitCode(), r.out.String())
 }
 
 // firstLoginWith returns shell code that puts a wrapper for ssh on the PATH. The wrapper adds the
@@ -172,7 +171,7 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 		r := p.startRun(t, "", record+"sleep 600")
 		r.shows(t, "started")
 		require.NoError(t, syscall.Kill(-r.Process.Pid, syscall.SIGHUP))
-		r.exits(t, interrupted, sshFailed) // ssh gets the signal too, and the plugin can notice its exit first.
+		r.exits(t, interrupted)
 		kept(t, r)
 	})
 	t.Run("nohup ignores a hangup", func(t *testing.T) {
