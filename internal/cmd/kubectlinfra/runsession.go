@@ -175,6 +175,8 @@ func (r *runSession) connect(ctx context.Context, d *client.Deployment) (outcome
 		return unavailable, cmp.Or(l.serverFailure(), failure("failed to connect to the guest"))
 	case ctx.Err() != nil || log.interrupted():
 		return canceled, err
+	case log.hungUp(): // This process can notice the exit of ssh before its own signal.
+		return lost, &exit{code: interrupted}
 	}
 	if out, ok := r.rawOut.(*os.File); ok && log.signaled() && isBrokenPipe(out) {
 		return exited, &exit{code: brokenPipe}

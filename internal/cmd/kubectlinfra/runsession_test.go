@@ -174,6 +174,14 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 		r.exits(t, interrupted)
 		kept(t, r)
 	})
+	t.Run("a hangup has the same result if ssh receives it first", func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "pid")
+		r := p.startRun(t, firstLoginWith(t, "$(echo $$ >"+printable.ShellQuote(file)+")"), record+"sleep 600")
+		r.shows(t, "started")
+		require.NoError(t, exec.CommandContext(t.Context(), "sh", "-c", `kill -HUP "$(cat "$0")"`, file).Run())
+		r.exits(t, interrupted)
+		kept(t, r)
+	})
 	t.Run("nohup ignores a hangup", func(t *testing.T) {
 		r := p.startRun(t, "trap '' HUP", record+"until [ -e finish ]; do sleep 0.1; done; exit 4")
 		r.shows(t, "started")

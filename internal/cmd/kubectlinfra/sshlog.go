@@ -29,6 +29,9 @@ func (l sshLog) signaled() bool { return l.has(" rtype exit-signal ") }
 // interrupted reports whether ssh has received SIGINT.
 func (l sshLog) interrupted() bool { return slices.Contains(l, "Killed by signal 2.") }
 
+// hungUp reports whether ssh has received SIGHUP.
+func (l sshLog) hungUp() bool { return slices.Contains(l, "Killed by signal 1.") }
+
 // neverLoggedIn reports whether it is certain that ssh did not send the command to the guest.
 func (l sshLog) neverLoggedIn() bool {
 	return len(l) > 0 && !l.has("Authenticated to ", "Authentication succeeded", "Entering interactive session")
