@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -155,6 +156,23 @@ func TestEachGuestOfAJobHasItsOwnOutcome(t *testing.T) {
 			require.Contains(t, back.Message, tt.text)
 		}
 	}
+}
+
+func TestAStagedContractDoesNotContradictTheSuccessOfItsJob(t *testing.T) {
+	d := infra(requested).withEntry("einfra-web-front/7").withPhase("Deployed")
+	d.Kind, d.Status.ExpiresAt = KindEphemeralInfra, at(time.Hour)
+	d.Spec.Contracts = append(d.Spec.Contracts, v1alpha1.Contract{Name: "back", State: v1alpha1.ContractStaged, VMName: "vm"})
+	d.Status.Requests = append(d.Status.Requests, v1alpha1.ContractRequest{Contract: "back", ComputeContract: "einfra-web-back", UID: "8"})
+	for _, back := range []string{"8:Releasing", "8:Failed"} {
+		found := map[string]*v1alpha1.ComputeContract{"front": contract("7:Released"), "back": contract(back)}
+		for _, cc := range found {
+			cc.OwnerReferences[0].Kind = KindEphemeralInfra
+		}
+		d.Status = Decide(&Observed{Deployment: d, Now: now, Found: found}).Status
+		require.True(t, meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionComplete))
+	}
+	require.Equal(t, v1alpha1.ContractPhaseFailed, d.lastPhase("back"))
+	require.Equal(t, v1alpha1.VerdictReached, d.Status.StateOf("back").Verdict)
 }
 
 func TestPowerRequestWaitsForTheEndOfAMove(t *testing.T) {
